@@ -30,6 +30,7 @@ VIEWS = [
     'ui/alerts?tag=switch=sw-07&group=none',
     'ui/alerts?state=pending',
     DB_1,
+    'ui/incidents',
     'ui/new-silence?tag=switch=sw-07',
     'ui/new-silence',
     'ui/silences',
@@ -127,11 +128,10 @@ def test_an_alert_shows_its_day_its_values_its_notifications_and_its_dashboard(w
     for name in NAMES:  # Only one of them has sent it.
         page = browser.open(world.page(name), {**DESKTOP, 'height': 830})
         page.get_by_role('link', name='CPU of db-1').click()
-        latest = page.locator('#events > li').first
-        expect(latest).to_contain_text('CRITICAL')
         for handler in ['on-call', 'chat']:
-            expect(latest).to_contain_text(re.compile(handler + r' sent at \d\d:\d\d:\d\d by 127\.0\.0\.1:\d+'))
-    expect(page.locator('#events > li').nth(1)).to_contain_text('on-call not sent: filtered')
+            expect(page.locator('#told')).to_contain_text(handler + ' at ')
+            expect(page.locator('#events')).to_contain_text(re.compile(handler + r' sent CRITICAL by 127\.0\.0\.1:\d+'))
+    expect(page.locator('#events > li').first).to_contain_text(re.compile('WARNING.*on-call not sent: filtered'))
     expect(page.locator('.strip .critical')).to_have_count(2)
     expect(page.locator('.strip .warning')).to_have_count(3)
     start = float(page.locator('.strip .critical').first.get_attribute('x').rstrip('%'))
@@ -143,7 +143,6 @@ def test_an_alert_shows_its_day_its_values_its_notifications_and_its_dashboard(w
     expect(page.get_by_role('link', name='Dashboard')).to_have_attribute(
         'href', re.compile(r'^https://grafana\.example\.com/d/hosts\?var-host=db-1&from=\d{13}$')
     )
-    browser.picture(page, 'alert')
     browser.picture(
         browser.open(world.page('one') + DB_1, {**PHONE, 'height': 690}, color_scheme='dark'), 'alert-phone'
     )
@@ -220,7 +219,11 @@ def test_a_flood_becomes_one_message(world, browser):
     messages = sample.flood_messages(world)
     assert [len(message['alerts']) for message in messages] == [300], 'one message lists each host'
     page = browser.open(world.page('two') + 'ui/alert?topic=hosts&id=ping/app-001')
-    expect(page.locator('#events')).to_contain_text('in the message ' + sample.FLOOD_ID)
+    page.get_by_role('link', name="a group's message").click()
+    expect(page.get_by_role('heading', level=1)).to_have_text('300 alerts firing')
+    page.get_by_role('link', name='Alerts', exact=True).click()
+    page.get_by_role('link', name='Past incidents').click()
+    expect(page.locator('.row').filter(has_text='unreachable')).to_have_text([re.compile('and 299 more')])
     assert not deliveries(world, 'ping/app-001'), 'no single alert was sent'
     expect(browser.open(world.page('one')).get_by_role('heading', level=1)).to_have_text(sample.HEADLINE)
 
@@ -253,8 +256,8 @@ def test_a_mail_about_the_flood_leads_to_an_alert_or_to_all_and_one_tap_acknowle
     button = page.get_by_role('button', name='Acknowledge 300 alerts', exact=True)
     is_on_first_screen(button)
     browser.picture(page, 'group-phone')
-    expect(page.locator('.group > .action')).to_have_attribute('href', re.compile('tag=switch%3Dsw-07'))
     button.tap()
+    expect(page.locator('.group > .action')).to_have_attribute('href', re.compile('tag=switch%3Dsw-07'))
     expect(page.locator('.group > .line')).to_contain_text('300 acknowledged')
     other.goto(world.page('three'))
     expect(other.get_by_role('link', name='acknowledged 300')).to_be_visible()
@@ -361,7 +364,7 @@ def test_the_keyboard_silences_one_alert_and_its_receivers_get_nothing(world, br
     until('the alert of another host arrives', lambda: deliveries(world, 'cpu/db-2'))
     page.goto(world.page('three') + DB_1)
     expect(page.locator('#silenced')).to_contain_text('Rebuilding an index')
-    expect(page.locator('#events > li').first).to_contain_text('chat not sent: silenced')
+    expect(page.locator('#events > li').last).to_contain_text('chat not sent: silenced')
     assert len(deliveries(world, 'cpu/db-1')) == sent, 'the silenced alert is not sent'
 
 

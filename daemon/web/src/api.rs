@@ -11,7 +11,7 @@ mod doctor;
 pub(crate) mod explain;
 mod frame;
 pub(crate) mod handler_tests;
-mod history;
+pub(crate) mod history;
 mod influxdb_query;
 mod json;
 mod link;

@@ -9,6 +9,7 @@ mod alert_view;
 mod alerts_view;
 mod edit_silence_view;
 mod handlers_view;
+mod incidents_view;
 mod members_view;
 mod new_silence_view;
 mod preview_view;

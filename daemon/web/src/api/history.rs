@@ -46,7 +46,7 @@ fn parse(params: &Params, now: Time) -> ApiResult<HistoryQuery> {
 }
 
 /// Parses a time, or a duration before `now`.
-pub(super) fn parse_time(text: &str, now: Time) -> Option<Time> {
+pub(crate) fn parse_time(text: &str, now: Time) -> Option<Time> {
     let ago = model::Duration::parse_influx(text).or_else(|| model::Duration::parse_go(text));
     ago.filter(|ago| ago.0 >= 0).map(|ago| now.minus(ago)).or_else(|| text.parse().ok())
 }

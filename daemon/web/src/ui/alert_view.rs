@@ -1,100 +1,74 @@
-//! `/ui/alert?topic=…&id=…`: one alert with its last day, its values and its notifications.
+//! `/ui/alert?topic=…&id=…&at=…`: one incident, with who was told, its values and its timeline.
+//! `at` is any time within the incident. Without it, the page shows the latest one.
 
-use std::collections::BTreeMap;
+mod story;
+mod timeline;
+mod told;
+mod values;
 
 use alert::{AnonymousTopic, CurrentAlert, Level};
 use app::App;
-use app::status::history;
 use axum::Extension;
 use axum::body::Bytes;
 use axum::response::Redirect;
-use engine::{JudgedField, JudgedValues};
-use host::access::auth::permissions::Caller;
+use host::access::auth::permissions::{Caller, Needs};
 use host::system::clock;
 use maud::{Markup, html};
-use member::Member;
-use model::{Duration, Str, Time};
-use notify::{
-    Acknowledgement, AlertRecord, DeliveryRecord, DeliveryState, History, HistoryQuery, Selector,
-    Silence, WaitReason,
-};
+use model::Time;
+use notify::{Acknowledgement, AlertRecord};
 use rules::inspect::overview::{InspectionRequest, TaskInspection};
+use runtime::definition::TaskDefinition;
 
-use super::deliveries::delivery;
+use self::story::Story;
+use self::timeline::timeline;
+use self::told::told;
+use self::values::{Values, read_plot};
+use super::incidents_view::{incident_address, time_parameter};
 use super::layout::{self, Tab, card, task_address};
 use super::level_strip::{DAY, strip};
-use super::plot::plot;
 use super::rows::{headline, silence_address};
 use super::text::{
-    LINE, NAME, PARAGRAPH, address, badge, count, cut, exact_tag, level_word, literal, moment,
-    pair, period,
+    LINE, NAME, PARAGRAPH, address, badge, cut, exact_tag, literal, moment, pair, period,
 };
 use super::{PageResult, form, inspect_task};
 use crate::api::request::Params;
-use crate::api::response::ApiError;
 use crate::api::{AppState, acknowledgements, alerts};
 
-/// Changes of level that are read from the history.
-const MAX_CHANGES: usize = 200;
-
-/// Events that are listed with their deliveries.
-const MAX_EVENTS: usize = 10;
-
-/// The latest events are listed even if they repeat a level.
-const MAX_REPEATS: usize = 2;
-
-/// Tags, and deliveries per event, that are shown.
+/// Tags, handlers, and deliveries per event, that are shown.
 const MAX_ITEMS: usize = 20;
 
-/// The member's own data about an alert.
-struct AlertFacts {
-    alert: CurrentAlert,
-    /// The details of its last event, as HTML for emails.
-    details: String,
-    /// The active silences.
-    silences: Vec<Silence>,
-    acknowledgement: Option<Acknowledgement>,
-    /// The handlers with `notify` that have not reported its level yet, and why.
-    waiting: Vec<(Str, WaitReason)>,
-}
-
 pub(super) async fn show(app: AppState, caller: Extension<Caller>, params: Params) -> PageResult {
-    let topic = params.get("topic").to_owned();
-    let id = params.get("id").to_owned();
-    let now = clock::now();
-    let facts = app.member.look(move |member| AlertFacts::read(member, &topic, &id, now)).await?;
-    let unknown = "no such alert: it recovered long ago, or its task or topic was deleted";
-    let facts = facts.ok_or_else(|| ApiError::missing(unknown))?;
-    let CurrentAlert { origin, id, .. } = &facts.alert;
-    let request = InspectionRequest {
-        task: origin.task.to_string(),
-        memory: false,
-        alert: Some((origin.source.node().into(), id.clone())),
-    };
-    let (inspection, history) =
-        tokio::join!(inspect_task(&app, request), read_history(&app, &facts.alert, now));
-    let history = history?;
-    let is_deadman =
-        inspection.judged.as_ref().is_some_and(|judged| judged.deadman_interval.is_some());
+    let at = time_parameter(params.get("at"), clock::now())?.unwrap_or(Time(i64::MAX));
+    let story = Story::read(&app, params.get("topic"), params.get("id"), at).await?;
+    let task = app.tasks.task(&story.alert.origin.task).map(|(task, _)| task);
+    let task = task.as_ref();
+    let (inspection, plot) = tokio::join!(inspect(&app, &story), read_plot(&app, &story, task));
+    let shows_script = caller.has(Needs::Api);
+    let modified = task.map(|task| task.modified);
+    let values = Values { story: &story, plot, inspection: &inspection, modified, shows_script };
+    let is_deadman = values.judged().is_some_and(|judged| judged.deadman_interval.is_some());
     let token = form::token_field(&app, &caller).await?;
-    let content = html! {
-        (tokio::task::block_in_place(|| heading(&app, &facts, now, &token)))
-        @if let Some(since) = inspection.no_data_since {
-            p #no-data .notice .warning { "No data since " (moment(since)) ", so this alert cannot recover." }
-        }
-        div #columns .columns {
-            div {
-                (card("Last 24 hours", &strip(&changes(&facts.alert, &history.history), now)))
-                (card("Values", &values(facts.alert.level, &inspection)))
-                (card("Notifications", &notifications(&facts, &history)))
+    let content = tokio::task::block_in_place(|| {
+        html! {
+            (heading(&app, &story, task.is_some(), &token))
+            @if let Some(since) = inspection.no_data_since {
+                p #no-data .notice .warning { "No data since " (moment(since)) ", so this alert cannot recover." }
             }
-            div {
-                (card("About", &about(&facts, history.history.last().filter(|_| !is_deadman))))
-                @if facts.alert.level > Level::Ok { (card("End", &end_form(&facts.alert, &token))) }
+            div #columns .columns {
+                div {
+                    (card("Who was told", &told(&story)))
+                    (card("Values", &values.render()))
+                    (card("Timeline", &timeline(&story, shows_script)))
+                }
+                div {
+                    @if let Some(levels) = last_day(&story, task) { (card("Last 24 hours", &strip(&levels, story.now))) }
+                    (card("About", &about(&story, !is_deadman)))
+                    @if story.is_firing { (card("End", &end_form(&story.alert, &token))) }
+                }
             }
         }
-    };
-    layout::page(&app, Tab::Alerts, &headline(&facts.alert), content).await
+    });
+    layout::page(&app, Tab::Alerts, &headline(&story.alert), content).await
 }
 
 /// `POST /ui/end-alert`
@@ -124,83 +98,52 @@ pub(super) async fn acknowledge(
     Ok(Redirect::to(&address("alert", ["topic", "id"].map(|name| (name, fields.get(name))))))
 }
 
-impl AlertFacts {
-    fn read(member: &Member, topic: &str, id: &str, now: Time) -> Option<Self> {
-        let alert = member.topics().alert(topic, id)?;
-        let silences = member.silences().filter(|silence| silence.is_active(now));
-        let acknowledgement = member
-            .acknowledgements()
-            .get(id)
-            .filter(|acknowledgement| acknowledgement.covers(&alert));
-        let names = member.handlers_of(topic).map(|handler| handler.name());
-        let waiting = names
-            .filter_map(|name| Some((name.handler.clone(), member.wait_reason(&name, &alert.id)?)));
-        Some(Self {
-            details: cut(&member.topics().stored(topic, id)?.details, PARAGRAPH),
-            silences: silences.cloned().collect(),
-            acknowledgement: acknowledgement.cloned(),
-            waiting: waiting.collect(),
-            alert,
-        })
+/// A task knows only about the alerts that are firing.
+async fn inspect(app: &App, story: &Story) -> TaskInspection {
+    if !story.is_firing {
+        return TaskInspection::default();
     }
+    let CurrentAlert { origin, id, .. } = &story.alert;
+    let alert = Some((origin.source.node().into(), id.clone()));
+    inspect_task(app, InspectionRequest { task: origin.task.to_string(), memory: false, alert })
+        .await
 }
 
-/// The alert's changes of level and its latest events, from all members, in order of event time.
-async fn read_history(app: &App, alert: &CurrentAlert, now: Time) -> PageResult<History> {
-    let task = &alert.origin.task;
-    let id = &alert.id;
-    let query = HistoryQuery {
-        until: now,
-        selector: Selector { task: task.to_string(), alert: literal(id), ..Selector::default() },
-        ..HistoryQuery::default()
-    };
-    let changes = HistoryQuery { changes_only: true, limit: MAX_CHANGES, ..query.clone() };
-    let latest = HistoryQuery { since: now.minus(DAY), limit: MAX_REPEATS, ..query };
-    let (changes, latest) =
-        tokio::try_join!(history::read(app, changes), history::read(app, latest))?;
-    let records = changes.history.into_iter().chain(latest.history);
-    // The pattern may match other ids, too.
-    let records = records.filter(|record| record.id == *id && record.task == *task);
-    let by_time: BTreeMap<_, _> = records.map(|record| (record.key(), record)).collect();
-    Ok(History { history: by_time.into_values().collect(), ..changes })
-}
-
-/// The levels of the history, and the current one in case the history lacks it.
-fn changes(alert: &CurrentAlert, records: &[AlertRecord]) -> Vec<(Time, Level)> {
-    let mut changes: Vec<_> = records.iter().map(|record| (record.time, record.level)).collect();
-    let is_older = changes.first().is_none_or(|(first, _)| alert.since < *first);
-    changes.push((if is_older { alert.since } else { alert.time }, alert.level));
-    changes.sort();
+/// The alert's changes of level, for the strip of the last day. `None` for an earlier incident.
+fn last_day(story: &Story, task: Option<&TaskDefinition>) -> Option<Vec<(Time, Level)>> {
+    if story.end().is_some_and(|end| story.now.since(end) > DAY) {
+        return None;
+    }
+    let mut changes = story.levels();
+    changes.extend(story.others.iter().flat_map(notify::Incident::levels));
+    changes.sort_by_key(|(time, _)| *time);
+    // An alert is OK until it first fires, as far as its rule and the history reach back.
+    if let (Some(complete_since), Some(task)) = (story.complete_since, task)
+        && let Some(&(first, level)) = changes.first()
+        && level != Level::Ok
+    {
+        let known_since = complete_since.max(task.created);
+        if known_since < first {
+            changes.insert(0, (known_since, Level::Ok));
+        }
+    }
     changes.dedup_by_key(|(_, level)| *level);
-    changes
+    Some(changes)
 }
 
-fn heading(app: &App, facts: &AlertFacts, now: Time, token: &Markup) -> Markup {
-    let AlertFacts { alert, silences, acknowledgement, .. } = facts;
-    let silence = silences
-        .iter()
-        .filter(|silence| silence.selector.matcher()(alert))
+fn heading(app: &App, story: &Story, has_task: bool, token: &Markup) -> Markup {
+    let Story { alert, now, is_firing, .. } = story;
+    let active = story.present.silences.iter().filter(|silence| silence.is_active(*now));
+    let silence = active
+        .filter(|silence| *is_firing && silence.selector.matcher()(alert))
         .max_by_key(|silence| silence.end);
     let annotations = &alert.origin.annotations;
     let configured = || app.config.http.alert_link.as_ref().map(|link| link.render(alert));
     let link = annotations.link("dashboard").map(Ok).or_else(configured);
-    let age = period(now.since(alert.since));
+    let latest = story.others.last().filter(|other| other.start > story.incident.start);
     html! {
         div #heading .heading {
-            div {
-                p {
-                    (badge(alert.level)) " "
-                    span .meta {
-                        @if alert.level == Level::Ok { (age) " ago, at " }
-                        @else if alert.level_since > alert.since {
-                            "for " (period(now.since(alert.level_since))) ", firing for " (age) ", since "
-                        }
-                        @else { "for " (age) ", since " }
-                        (moment(alert.since))
-                    }
-                }
-                h1 { (headline(alert)) }
-            }
+            div { p { (state(story)) } h1 { (headline(alert)) } }
             div .buttons {
                 @if let Some(runbook) = annotations.link("runbook") {
                     a #runbook .button href=(runbook) rel="noreferrer" { "Runbook" }
@@ -208,19 +151,26 @@ fn heading(app: &App, facts: &AlertFacts, now: Time, token: &Markup) -> Markup {
                 @if let Some(Ok(link)) = &link {
                     a #dashboard .button href=(cut(link, 4 * PARAGRAPH)) rel="noreferrer" { "Dashboard" }
                 }
-                @if alert.level > Level::Ok { (acknowledge_form(alert, acknowledgement.is_some(), token)) }
+                @if has_task { a #why .button href=(explain_address(story)) { "Explain" } }
+                @if *is_firing { (acknowledge_form(alert, story.acknowledgement().is_some(), token)) }
                 @if silence.is_none() {
-                    a #silence .button .primary href=(silence_address(alert)) { "Silence" }
+                    a #silence .button .primary[*is_firing] href=(silence_address(alert)) { "Silence" }
                 }
+            }
+        }
+        @if let Some(latest) = latest {
+            p #again .notice .warning {
+                "This alert has " a href=(incident_address(&alert.topic, latest)) { "fired again" }
+                ", at " (moment(latest.start)) "."
             }
         }
         @if let Some(Err(error)) = &link {
             p #link-error .notice .warning { "Fix [http] alert-link: " (cut(error, LINE)) }
         }
-        @if alert.level > Level::Ok && app.tasks.is_disabled(&alert.origin.task) {
+        @if *is_firing && app.tasks.is_disabled(&alert.origin.task) {
             p #disabled .notice .warning { "Its task is disabled, so this alert cannot recover." }
         }
-        @if let Some(Acknowledgement { author, at, comment, .. }) = acknowledgement {
+        @if let Some(Acknowledgement { author, at, comment, .. }) = story.acknowledgement() {
             p #acknowledged .notice {
                 "Acknowledged by " (cut(author, NAME)) " at " (moment(*at))
                 @if !comment.is_empty() { ": " (comment) }
@@ -228,12 +178,41 @@ fn heading(app: &App, facts: &AlertFacts, now: Time, token: &Markup) -> Markup {
         }
         @if let Some(silence) = silence {
             p #silenced .notice {
-                a href="silences" { "Silenced" } " until " (moment(silence.active_until(now).unwrap_or(silence.end)))
+                a href="silences" { "Silenced" } " until " (moment(silence.active_until(*now).unwrap_or(silence.end)))
                 @if !silence.author.is_empty() { " by " (silence.author) }
                 @if !silence.comment.is_empty() { ": " (silence.comment) }
             }
         }
     }
+}
+
+/// The level, and for how long the incident has lasted.
+fn state(Story { alert, incident, now, is_firing, .. }: &Story) -> Markup {
+    let age = period(now.since(alert.since));
+    html! {
+        @if *is_firing {
+            (badge(alert.level)) " "
+            span .meta {
+                @if alert.level_since > alert.since { "for " (period(now.since(alert.level_since))) ", firing " }
+                "for " (age) ", since " (moment(alert.since))
+            }
+        } @else if let Some(end) = incident.end() {
+            span .badge .ok { "RECOVERED" } " "
+            span .meta {
+                (period(now.since(end))) " ago. "
+                @if end > incident.start { "It lasted " (period(end.since(incident.start))) ", from " (moment(incident.start)) }
+            }
+        } @else {
+            span .badge { "ENDED" } " "
+            span .meta { "without a recovery. It began at " (moment(incident.start)) }
+        }
+    }
+}
+
+/// Asks why the alert has reached its highest level.
+fn explain_address(story: &Story) -> String {
+    let AlertRecord { task, id, time, .. } = story.incident.peak();
+    address("explain", [("task", &**task), ("alert", id), ("at", &time.to_string())])
 }
 
 fn acknowledge_form(alert: &CurrentAlert, is_acknowledged: bool, token: &Markup) -> Markup {
@@ -267,82 +246,19 @@ fn end_form(alert: &CurrentAlert, token: &Markup) -> Markup {
     }
 }
 
-fn values(level: Level, inspection: &TaskInspection) -> Markup {
-    html! {
-        @if let Some(JudgedValues { fields, deadman_interval: Some(interval), .. }) = &inspection.judged {
-            @for field in fields { (point_count(field, *interval)) }
-        } @else if let Some(JudgedValues { conditions, fields, .. }) = &inspection.judged {
-            @for field in fields { (plot(field)) }
-            @if fields.is_empty() { p .meta { "The conditions use no numeric field." } }
-            ul .legend .conditions {
-                @for (level, condition) in conditions {
-                    li .(level_word(*level)) { (level.name()) " if " code { (cut(condition, LINE)) } }
-                }
-            }
-        } @else if level == Level::Ok {
-            p .meta { "Values are kept only while an alert is firing." }
-        } @else if let Some(error) = &inspection.error {
-            p .meta .sentence { (cut(error, LINE)) }
-        } @else {
-            p .meta { "The task has not evaluated this alert since it started." }
-        }
-    }
-}
-
-/// What a `deadman` has counted.
-fn point_count(field: &JudgedField, interval: Duration) -> Markup {
-    let latest = field.values.last().map_or(0, |(_, points)| points.round() as usize);
-    html! {
-        p #points {
-            @if latest == 0 { "No points" } @else { "Only " (count(latest, "point")) }
-            " arrived in the last " (period(interval)) "."
-            @for (_, threshold) in field.thresholds.iter().filter(|(_, threshold)| *threshold > 0.0) {
-                " The rule expects more than " (threshold) "."
-            }
-        }
-    }
-}
-
-fn notifications(facts: &AlertFacts, history: &History) -> Markup {
-    let is_listed_as_waiting = |record: &DeliveryRecord| {
-        record.state == DeliveryState::Waiting
-            && record.topic == facts.alert.topic
-            && facts.waiting.iter().any(|(handler, _)| *handler == record.handler)
-    };
-    html! {
-        @if !history.unanswered.is_empty() {
-            p #unanswered .notice .warning {
-                "No response from " (history.unanswered.join(", ")) ": some deliveries may be missing."
-            }
-        }
-        @if !facts.waiting.is_empty() {
-            ul #waiting {
-                @for (handler, reason) in facts.waiting.iter().take(MAX_ITEMS) {
-                    li .dot { b { (cut(handler, NAME)) } " is waiting: " (reason) }
-                }
-            }
-        }
-        @if history.history.is_empty() { p .meta { "The history has no record of this alert." } }
-        ol #events {
-            @for record in history.history.iter().rev().take(MAX_EVENTS) {
-                li {
-                    p { (badge(record.level)) " " span .meta { (moment(record.time)) } }
-                    ul {
-                        @let shown = record.deliveries.iter().filter(|outcome| !is_listed_as_waiting(outcome));
-                        @for outcome in shown.take(MAX_ITEMS) { (delivery(outcome)) }
-                    }
-                }
-            }
-        }
-        @if history.history.len() > MAX_EVENTS {
-            p .meta { code { "kapacitor history" } " lists earlier events." }
-        }
-    }
-}
-
-fn about(AlertFacts { alert, details, .. }: &AlertFacts, last: Option<&AlertRecord>) -> Markup {
+fn about(story: &Story, shows_fields: bool) -> Markup {
+    let Story { alert, incident, is_firing, .. } = story;
     let origin = &alert.origin;
-    let details = plain_details(details);
+    // The details and the annotations are those of the alert's last event.
+    let details = if *is_firing { plain_details(&story.present.details) } else { String::new() };
+    let (label, event) = if *is_firing {
+        (
+            "Fields of the last event",
+            incident.records().iter().rfind(|record| !record.fields.is_empty()),
+        )
+    } else {
+        ("Fields at its highest level", Some(incident.peak()))
+    };
     let tags = origin.alert_tags().to_tags();
     let with_tag = |name: &str, value: &str| {
         address("alerts", [("tag", &*exact_tag(name, value).to_string())])
@@ -351,7 +267,9 @@ fn about(AlertFacts { alert, details, .. }: &AlertFacts, last: Option<&AlertReco
         dl {
             @if alert.message.chars().nth(LINE).is_some() { dt { "Message" } dd .text { (cut(&alert.message, PARAGRAPH)) } }
             @if !details.is_empty() { dt { "Details" } dd .text { (details) } }
-            @for (name, text) in origin.annotations.notes() { dt { (cut(name, NAME)) } dd .text { (text) } }
+            @if *is_firing {
+                @for (name, text) in origin.annotations.notes() { dt { (cut(name, NAME)) } dd .text { (text) } }
+            }
             @if !tags.is_empty() {
                 dt { "Tags" }
                 dd .tags {
@@ -360,10 +278,10 @@ fn about(AlertFacts { alert, details, .. }: &AlertFacts, last: Option<&AlertReco
                     }
                 }
             }
-            @if let Some(last) = last.filter(|last| !last.fields.is_empty()) {
-                dt { "Fields of the last event" }
+            @if let Some(event) = event.filter(|event| shows_fields && !event.fields.is_empty()) {
+                dt { (label) }
                 dd .tags {
-                    @for (name, value) in last.fields.iter().take(MAX_ITEMS) {
+                    @for (name, value) in event.fields.iter().take(MAX_ITEMS) {
                         span .tag { (pair(name, &value.to_string())) } " "
                     }
                 }
@@ -372,7 +290,11 @@ fn about(AlertFacts { alert, details, .. }: &AlertFacts, last: Option<&AlertReco
                 dt { "Task" } dd { a href=(task_address(&origin.task)) { (cut(&origin.task, LINE)) } }
             }
             @if !AnonymousTopic::is(&alert.topic) { dt { "Topic" } dd { (cut(&alert.topic, LINE)) } }
-            dt { "Alert ID" } dd { code { (cut(&alert.id, LINE)) } }
+            dt { "Alert ID" }
+            dd {
+                code { (cut(&alert.id, LINE)) } " · "
+                a href=(address("incidents", [("since", "30d"), ("alert", &literal(&alert.id))])) { "its incidents" }
+            }
         }
     }
 }

@@ -83,7 +83,7 @@ fn render(
     let content = html! {
         div #headline .(tone) role="status" {
             h1 { (title) }
-            p { (explanation(&firing, silenced)) }
+            p { (explanation(&firing, silenced)) " " a #past href="incidents" { "Past incidents" } }
         }
         @if !problems.is_empty() { (problem_list(problems, now)) }
         (incomplete_notice(snapshot))

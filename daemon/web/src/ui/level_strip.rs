@@ -41,7 +41,7 @@ pub(super) fn strip(changes: &[(Time, Level)], now: Time) -> Markup {
                     li .(level_word(level)) { (level.name()) " " b { (period(total)) } }
                 }
             }
-            @if known_from > start { li { "No data " b { (period(known_from.since(start))) } } }
+            @if known_from > start { li { "Not recorded " b { (period(known_from.since(start))) } } }
         }
     }
 }

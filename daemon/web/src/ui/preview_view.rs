@@ -5,7 +5,7 @@
 //! `<!--40%-->`, which `preview.js` shows as progress, and ends with the page. Closing the
 //! connection cancels the preview. So no member keeps a job, and any load balancer will do.
 
-mod chart;
+pub(super) mod chart;
 mod editor;
 mod files;
 mod results;

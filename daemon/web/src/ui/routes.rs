@@ -9,8 +9,8 @@ use host::access::auth::permissions::Needs::{Api, Read, Silence};
 use super::filter::AlertFilter;
 use super::{
     PageError, PageResult, alert_view, alerts_view, bulk_actions, edit_silence_view, handlers_view,
-    members_view, new_silence_view, preview_view, selected_rows, silences_view, task_view,
-    tasks_view, with_headers,
+    incidents_view, members_view, new_silence_view, preview_view, selected_rows, silences_view,
+    task_view, tasks_view, with_headers,
 };
 use crate::api::request::Params;
 use crate::api::response::ApiError;
@@ -30,6 +30,8 @@ pub fn routes() -> Vec<Route> {
         route("GET /ui/alert", Read, alert_view::show),
         route("POST /ui/end-alert", Api, alert_view::end),
         route("POST /ui/acknowledge", Silence, alert_view::acknowledge),
+        route("GET /ui/incidents", Read, incidents_view::show),
+        route("GET /ui/message", Read, incidents_view::show_message),
         route("GET /ui/handlers", Read, handlers_view::show),
         route("POST /ui/test-handler", Api, handlers_view::test),
         route("GET /ui/silences", Read, silences_view::show),

@@ -71,7 +71,7 @@ pub(super) fn chart(
 }
 
 /// One rectangle for each run of slots in which an alert is on.
-pub(super) fn bands(levels: &[Level]) -> Markup {
+pub(in crate::ui) fn bands(levels: &[Level]) -> Markup {
     let percent = |slots: usize| format!("{:.2}%", 100.0 * slots as f64 / SLOTS as f64);
     let slots: Vec<_> = levels.iter().copied().enumerate().collect();
     html! {
@@ -84,7 +84,7 @@ pub(super) fn bands(levels: &[Level]) -> Markup {
     }
 }
 
-pub(super) fn axis((from, to): (Time, Time)) -> Markup {
+pub(in crate::ui) fn axis((from, to): (Time, Time)) -> Markup {
     let length = to.since(from);
     let label = if length > DAY { weekday_and_time } else { hour_and_minute };
     html! {
@@ -94,7 +94,7 @@ pub(super) fn axis((from, to): (Time, Time)) -> Markup {
     }
 }
 
-fn numbers(plot: &Plot) -> impl Iterator<Item = f64> {
+pub(in crate::ui) fn numbers(plot: &Plot) -> impl Iterator<Item = f64> {
     let thresholds = plot.thresholds.iter().map(|(_, value)| *value);
     plot.all.slots().flat_map(|(_, low, high)| [low, high]).chain(thresholds)
 }
@@ -116,9 +116,11 @@ fn curve_of<'a>(versions: &[Version<'_>], plot: &'a Plot, id: &str) -> Option<&'
 }
 
 /// A path along the highest values and back along the lowest, so that no spike is lost.
-fn outline(curve: &Curve, scale: &Scale) -> String {
+pub(in crate::ui) fn outline(curve: &Curve, scale: &Scale) -> String {
     let slots: Vec<_> = curve.slots().collect();
-    let usual_step = slots.windows(2).map(|pair| pair[1].0 - pair[0].0).min().unwrap_or(1);
+    let mut steps: Vec<_> = slots.windows(2).map(|pair| pair[1].0 - pair[0].0).collect();
+    steps.sort_unstable();
+    let usual_step = steps.get(steps.len().saturating_sub(1) / 2).copied().unwrap_or(1);
     let mut path = String::new();
     for run in slots.chunk_by(|(one, ..), (next, ..)| next - one <= MAX_SPACING_FACTOR * usual_step)
     {

@@ -1,0 +1,174 @@
+//! Reads one incident: its events from the history, and the present state of its alert.
+
+use alert::{CurrentAlert, Level};
+use app::App;
+use app::status::incidents;
+use engine::JudgedValues;
+use host::system::clock;
+use member::Member;
+use model::{Str, Time};
+use notify::{
+    Acknowledgement, Activity, ActivityQuery, AlertRecord, DeliveryRecord, DeliveryState, Incident,
+    IncidentQuery, IncidentScope, Silence, WaitReason,
+};
+
+use crate::api::response::ApiError;
+use crate::ui::PageResult;
+use crate::ui::text::{PARAGRAPH, cut};
+
+/// Records of the alert that are read from the history.
+const MAX_RECORDS: usize = 1_000;
+
+pub(super) struct Story {
+    pub(super) now: Time,
+    pub(super) incident: Incident,
+    /// The alert as it is now while the incident lasts, and otherwise as it was at its peak.
+    pub(super) alert: CurrentAlert,
+    pub(super) is_firing: bool,
+    /// The other incidents of the alert, oldest first.
+    pub(super) others: Vec<Incident>,
+    /// The time since which the history has all of the alert's incidents.
+    pub(super) complete_since: Option<Time>,
+    /// The members that did not respond.
+    pub(super) unanswered: Vec<String>,
+    pub(super) present: Present,
+    /// Those of the history. The silences and the acknowledgement of the present are not among them.
+    pub(super) activities: Vec<Activity>,
+    /// The last values before its recovery, for a day.
+    pub(super) kept_values: Option<JudgedValues>,
+}
+
+/// The member's own data about an alert.
+pub(super) struct Present {
+    /// `None` if its topic no longer has it.
+    alert: Option<CurrentAlert>,
+    /// The details of its last event, as HTML for emails.
+    pub(super) details: String,
+    /// Includes those that have ended in the last day.
+    pub(super) silences: Vec<Silence>,
+    /// It may be that of another incident.
+    pub(super) acknowledgement: Option<Acknowledgement>,
+    /// The handlers with `notify` that have not reported its level yet, and why.
+    pub(super) waiting: Vec<(Str, WaitReason)>,
+}
+
+impl Story {
+    /// Reads the last incident that has begun by `at`.
+    pub(super) async fn read(app: &App, topic: &str, id: &str, at: Time) -> PageResult<Self> {
+        let (own_topic, own_id) = (topic.to_owned(), Str::from(id));
+        let mut present =
+            app.member.look(move |member| Present::read(member, &own_topic, &own_id)).await?;
+        let scope = IncidentScope::Alert(id.into());
+        let query = IncidentQuery { scope, since: Time(i64::MIN), around: at, limit: MAX_RECORDS };
+        let (history, complete_since) = incidents::read(app, query).await?;
+
+        // The history may be disabled, and has no recoveries of an alert with `noRecoveries`.
+        let mut records = history.history;
+        records.extend(present.alert.iter().map(AlertRecord::from_current));
+        let mut others = Incident::split(records);
+        others.retain(|incident| incident.is_in(topic));
+        let unknown = "the history does not have this incident: it may have ended too long ago";
+        let index = others.iter().rposition(|incident| incident.start <= at);
+        let incident = others.remove(index.ok_or_else(|| ApiError::missing(unknown))?);
+        others.retain(|other| other.first().task == incident.first().task);
+
+        let firing = present.alert.clone().filter(|alert| incident.is_firing_as(alert));
+        let is_firing = firing.is_some();
+        let alert = firing.unwrap_or_else(|| present.annotate(incident.to_alert(topic)));
+        if others.last().is_some_and(|latest| latest.start > incident.start) {
+            present.waiting.clear();
+        }
+        let mut story = Self {
+            now: clock::now(),
+            incident,
+            alert,
+            is_firing,
+            others,
+            complete_since: if history.more { None } else { complete_since },
+            unanswered: history.unanswered,
+            present,
+            activities: Vec::new(),
+            kept_values: None,
+        };
+        (story.activities, story.kept_values) =
+            incidents::read_details(app, story.activity_query()).await;
+        Ok(story)
+    }
+
+    pub(super) fn activity_query(&self) -> ActivityQuery {
+        let AlertRecord { task, id, .. } = self.incident.first();
+        let groups = self.incident.sent().map(|(_, sent)| sent.group().unwrap_or(id).into());
+        ActivityQuery {
+            task: task.clone(),
+            id: id.clone(),
+            messages: groups.collect(),
+            events: self.incident.start..=self.last_event(),
+            span: self.incident.start..=self.until(),
+        }
+    }
+
+    /// The event time of its end, as far as that is known.
+    pub(super) fn end(&self) -> Option<Time> {
+        (!self.is_firing).then(|| self.incident.end().unwrap_or(self.incident.last().time))
+    }
+
+    fn last_event(&self) -> Time {
+        self.end().unwrap_or(Time(i64::MAX))
+    }
+
+    /// The time by which the members knew of its end, or else the present.
+    pub(super) fn until(&self) -> Time {
+        let Some(end) = self.end() else { return self.now.max(self.incident.start) };
+        self.incident.changes().map(|record| record.raised).fold(end, Time::max)
+    }
+
+    /// The acknowledgement that applies now.
+    pub(super) fn acknowledgement(&self) -> Option<&Acknowledgement> {
+        let acknowledgement = self.present.acknowledgement.as_ref()?;
+        (self.is_firing && acknowledgement.covers(&self.alert)).then_some(acknowledgement)
+    }
+
+    /// The times at which it has reached each level, up to its end.
+    pub(super) fn levels(&self) -> Vec<(Time, Level)> {
+        let mut levels = self.incident.levels();
+        levels.extend(self.end().map(|end| (end, Level::Ok)));
+        levels
+    }
+
+    /// True if a delivery is recorded as waiting, but the record is out of date: the alert has
+    /// changed its level since, or [`Present::waiting`] has the current reason.
+    pub(super) fn is_outdated(&self, record: &AlertRecord, delivery: &DeliveryRecord) -> bool {
+        let is_listed = delivery.topic == self.alert.topic
+            && self.present.waiting.iter().any(|(handler, _)| *handler == delivery.handler);
+        delivery.state == DeliveryState::Waiting
+            && (is_listed || record.level != self.incident.last().level)
+    }
+}
+
+impl Present {
+    fn read(member: &Member, topic: &str, id: &Str) -> Self {
+        let names = member.handlers_of(topic).map(|handler| handler.name());
+        let waiting =
+            names.filter_map(|name| Some((name.handler.clone(), member.wait_reason(&name, id)?)));
+        let waiting = waiting.collect();
+        let topics = member.topics();
+        Self {
+            alert: topics.alert(topic, id),
+            details: topics
+                .stored(topic, id)
+                .map(|state| cut(&state.details, PARAGRAPH))
+                .unwrap_or_default(),
+            silences: member.silences().cloned().collect(),
+            acknowledgement: member.acknowledgements().get(id).cloned(),
+            waiting,
+        }
+    }
+
+    /// Gives a past alert the annotations of the present one, for the link to its runbook.
+    fn annotate(&self, mut past: CurrentAlert) -> CurrentAlert {
+        if let Some(alert) = &self.alert {
+            past.origin.annotations = alert.origin.annotations.clone();
+        }
+        past
+    }
+}

@@ -1,0 +1,71 @@
+//! Who was told of an incident: one line for each handler that has had anything to do with it.
+
+use std::collections::BTreeMap;
+
+use alert::Level;
+use maud::{Markup, html};
+use notify::{DeliveryRecord, DeliveryState};
+
+use super::MAX_ITEMS;
+use super::story::Story;
+use crate::ui::deliveries::delivery;
+use crate::ui::text::{NAME, cut, moment};
+
+pub(super) fn told(story: &Story) -> Markup {
+    let outcomes = outcomes(story);
+    let is_told = |state| matches!(state, DeliveryState::Sent | DeliveryState::Done);
+    html! {
+        @if !story.unanswered.is_empty() {
+            p #unanswered .notice .warning {
+                "No response from " (story.unanswered.join(", ")) ": some deliveries may be missing."
+            }
+        }
+        ul #told {
+            @if story.incident.records().iter().all(|record| record.deliveries.is_empty()) {
+                li .meta { "The history has no record of this incident." }
+            } @else if !outcomes.iter().any(|outcome| is_told(outcome.state)) {
+                li .dot .warning { b { "Nobody" } @if story.is_firing { " has been told." } @else { " was told." } }
+            }
+            @for outcome in outcomes.iter().take(MAX_ITEMS) {
+                @if outcome.state == DeliveryState::Sent {
+                    li .dot .ok { b { (cut(&outcome.handler, NAME)) } " at " (moment(outcome.at)) }
+                } @else {
+                    (delivery(outcome))
+                }
+            }
+            @for (handler, reason) in story.present.waiting.iter().take(MAX_ITEMS) {
+                li .dot { b { (cut(handler, NAME)) } " is waiting: " (reason) }
+            }
+        }
+    }
+}
+
+/// For each handler: its first message, or else why it has sent none. Messages come first.
+fn outcomes(story: &Story) -> Vec<&DeliveryRecord> {
+    let mut by_handler = BTreeMap::<_, &DeliveryRecord>::new();
+    for record in story.incident.records().iter().filter(|record| record.level != Level::Ok) {
+        let current = record.deliveries.iter().filter(|new| !story.is_outdated(record, new));
+        for new in current.filter(|new| is_of_interest(new)) {
+            let known = by_handler.entry((&new.topic, &new.handler)).or_insert(new);
+            if known.state != DeliveryState::Sent {
+                *known = new;
+            }
+        }
+    }
+    let mut outcomes: Vec<_> = by_handler.into_values().collect();
+    outcomes.sort_by_key(|outcome| (outcome.state != DeliveryState::Sent, outcome.at));
+    // A topic without handlers matters only if no other topic has one.
+    if outcomes.iter().any(|outcome| outcome.state != DeliveryState::Unhandled) {
+        outcomes.retain(|outcome| outcome.state != DeliveryState::Unhandled);
+    }
+    outcomes
+}
+
+/// False for the handlers of other teams, and for events that only repeat a level.
+fn is_of_interest(delivery: &DeliveryRecord) -> bool {
+    match delivery.state {
+        DeliveryState::Published => false,
+        DeliveryState::Filtered | DeliveryState::Unchanged => !delivery.reason.is_empty(),
+        _ => true,
+    }
+}

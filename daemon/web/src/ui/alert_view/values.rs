@@ -1,0 +1,149 @@
+//! The values of an incident: from InfluxDB if there is one, and otherwise those that were kept.
+
+use app::App;
+use engine::{JudgedField, JudgedValues};
+use maud::{Markup, html};
+use model::{Duration, Time};
+use notify::AlertRecord;
+use replay::{Plot, SLOTS, Timeline};
+use rules::inspect::overview::TaskInspection;
+use rules::preview::incident_plots::{IncidentPlot, PlotRequest};
+use runtime::definition::TaskDefinition;
+
+use super::story::Story;
+use crate::ui::plot::{HEIGHT, MAX_THRESHOLDS, Scale, plot, short};
+use crate::ui::preview_view::chart::{axis, bands, numbers, outline};
+use crate::ui::text::{LINE, NAME, count, cut, level_word, moment, period};
+
+/// Returns `None` if the alert has no task, or its task was deleted.
+pub(super) async fn read_plot(
+    app: &App,
+    story: &Story,
+    task: Option<&TaskDefinition>,
+) -> Option<IncidentPlot> {
+    let AlertRecord { node, tags, .. } = story.incident.peak();
+    let request = PlotRequest {
+        node: node.clone(),
+        tags: tags.clone(),
+        start: story.incident.start,
+        end: story.end(),
+    };
+    Some(app.previews.plot(task?, request).await)
+}
+
+pub(super) struct Values<'a> {
+    pub(super) story: &'a Story,
+    pub(super) plot: Option<IncidentPlot>,
+    /// Empty for a past incident.
+    pub(super) inspection: &'a TaskInspection,
+    /// When the task was last saved.
+    pub(super) modified: Option<Time>,
+    /// True for a reader who may see the script, which an error can quote.
+    pub(super) shows_script: bool,
+}
+
+impl Values<'_> {
+    /// The last values that the task has judged in this incident.
+    pub(super) fn judged(&self) -> Option<&JudgedValues> {
+        self.inspection.judged.as_ref().or(self.story.kept_values.as_ref())
+    }
+
+    pub(super) fn render(&self) -> Markup {
+        let story = self.story;
+        if let Some(JudgedValues { fields, deadman_interval: Some(interval), .. }) = self.judged() {
+            return html! { @for field in fields { (point_count(field, *interval, story.is_firing)) } };
+        }
+        match &self.plot {
+            Some(IncidentPlot::Ready(timeline)) if !timeline.plots.is_empty() => html! {
+                @for plot in &timeline.plots { (figure(story, timeline, plot)) }
+                @if let Some(modified) = self.modified.filter(|time| *time > story.incident.start) {
+                    p #edited .meta {
+                        "The plot follows the rule as it was saved at " (moment(modified))
+                        ", after this incident began."
+                    }
+                }
+            },
+            _ => html! { (self.kept()) (self.why_no_plot()) },
+        }
+    }
+
+    fn kept(&self) -> Markup {
+        html! {
+            @if let Some(JudgedValues { conditions, fields, .. }) = self.judged() {
+                @for field in fields { (plot(field)) }
+                @if fields.is_empty() { p .meta { "The conditions use no numeric field." } }
+                ul .legend .conditions {
+                    @for (level, condition) in conditions {
+                        li .(level_word(*level)) { (level.name()) " if " code { (cut(condition, LINE)) } }
+                    }
+                }
+            } @else if !self.story.is_firing {
+                p .meta { "This incident's own values are no longer kept." }
+            } @else if let Some(error) = &self.inspection.error {
+                p .meta .sentence { (cut(error, LINE)) }
+            } @else {
+                p .meta { "The task has not evaluated this alert since it started." }
+            }
+        }
+    }
+
+    fn why_no_plot(&self) -> Markup {
+        let why = match &self.plot {
+            Some(IncidentPlot::Waiting) => "A plot from InfluxDB follows in a moment.".to_owned(),
+            Some(IncidentPlot::Failed(why)) if self.shows_script => {
+                format!("The plot from InfluxDB has failed: {}", cut(why, LINE))
+            }
+            Some(IncidentPlot::Failed(_)) => "The plot from InfluxDB has failed.".to_owned(),
+            Some(IncidentPlot::Ready(_)) if self.judged().is_none() => {
+                "InfluxDB has no values to plot for it.".to_owned()
+            }
+            _ => return html! {},
+        };
+        html! { p #no-plot .meta { (why) } }
+    }
+}
+
+/// One field with its limits. The bands are the levels that the history has.
+fn figure(story: &Story, timeline: &Timeline, plot: &Plot) -> Markup {
+    let scale = Scale::enclosing(numbers(plot));
+    let field = cut(&plot.field, NAME);
+    let lowest = plot.all.slots().map(|(_, low, _)| low).fold(f64::MAX, f64::min);
+    let highest = plot.all.slots().map(|(_, _, high)| high).fold(f64::MIN, f64::max);
+    let description =
+        format!("{field} over time, between {} and {}", short(lowest), short(highest));
+    html! {
+        figure .plot .course {
+            figcaption {
+                code { (field) }
+                ul .legend .conditions {
+                    @for (level, value) in plot.thresholds.iter().take(MAX_THRESHOLDS) {
+                        li .(level_word(*level)) { (level.name()) " " (short(*value)) }
+                    }
+                }
+            }
+            svg height=(HEIGHT) role="img" aria-label=(description) {
+                (bands(&timeline.levels_of(&story.levels())))
+                (scale.lines(&plot.thresholds))
+                svg viewBox={ "-0.5 0 " (SLOTS) " " (HEIGHT) } preserveAspectRatio="none" {
+                    path .all d=(outline(&plot.all, &scale)) {}
+                }
+            }
+            (axis(timeline.range))
+        }
+    }
+}
+
+/// What a `deadman` has counted: last, or else when it fired.
+fn point_count(field: &JudgedField, interval: Duration, is_firing: bool) -> Markup {
+    let counted = if is_firing { field.values.last() } else { field.values.first() };
+    let counted = counted.map_or(0, |(_, points)| points.round() as usize);
+    html! {
+        p #points {
+            @if counted == 0 { "No points" } @else { "Only " (count(counted, "point")) }
+            " arrived in " @if is_firing { "the last " } (period(interval)) "."
+            @for (_, threshold) in field.thresholds.iter().filter(|(_, threshold)| *threshold > 0.0) {
+                " The rule expects more than " (threshold) "."
+            }
+        }
+    }
+}

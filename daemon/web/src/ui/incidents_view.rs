@@ -1,0 +1,353 @@
+//! Lists of incidents: `/ui/incidents` for a time range, and `/ui/message` for those that one
+//! message of a group has reported.
+
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+
+use alert::{AnonymousTopic, Level};
+use app::App;
+use app::status::incidents;
+use axum::Extension;
+use host::access::auth::permissions::Caller;
+use host::system::clock;
+use maud::{Markup, html};
+use member::Member;
+use model::{Duration, Str, Time};
+use notify::{AlertRecord, History, Incident, IncidentQuery, IncidentScope, Selector};
+
+use super::filter::parse_selector;
+use super::layout::{self, Tab, card, first_row, paged};
+use super::level_strip::DAY;
+use super::text::{
+    LINE, NAME, address, badge, count, cut, element_id, literal, moment, number, period,
+};
+use super::{PageResult, form};
+use crate::api::AppState;
+use crate::api::history::parse_time;
+use crate::api::request::Params;
+use crate::api::response::{ApiError, ApiResult};
+
+/// Records that are read from the history. Most incidents have two or three.
+const MAX_RECORDS: usize = 5_000;
+
+/// Rules that are ranked.
+const MAX_RULES: usize = 8;
+
+/// At least this many incidents of one rule share a row, if each begins within [`BURST_PAUSE`] of
+/// the next.
+const BURST: usize = 5;
+const BURST_PAUSE: Duration = Duration::from_secs(5 * 60);
+
+/// The values of `since` that are offered, with their labels.
+const RANGES: [(&str, &str); 4] =
+    [("12h", "12 hours"), ("24h", "24 hours"), ("7d", "7 days"), ("30d", "30 days")];
+const DEFAULT_RANGE: &str = "24h";
+
+struct Listed {
+    incident: Incident,
+    topic: Str,
+    is_firing: bool,
+}
+
+/// `GET /ui/incidents?since=24h&until=…&SELECTOR`
+pub(super) async fn show(app: AppState, params: Params) -> PageResult {
+    let now = clock::now();
+    let range = Some(params.get("since")).filter(|text| !text.is_empty()).unwrap_or(DEFAULT_RANGE);
+    let since = time_parameter(range, now)?.unwrap_or(now);
+    let until = time_parameter(params.get("until"), now)?;
+    let selector = parse_selector(&params)?;
+    let query = IncidentQuery {
+        scope: IncidentScope::Selected(Selector { level: None, ..selector.clone() }),
+        // An incident that has ended in the range may have begun before it.
+        since: since.minus(DAY),
+        around: until.unwrap_or(now),
+        limit: MAX_RECORDS,
+    };
+    let (mut history, _) = incidents::read(&app, query).await?;
+    let mut found = Incident::split(std::mem::take(&mut history.history));
+    let asked = since..=until.unwrap_or(Time(i64::MAX));
+    found.retain(|incident| {
+        incident.levels().iter().any(|(time, _)| asked.contains(time))
+            && incident.end() != Some(incident.start)
+            && selector.level.is_none_or(|level| level == incident.peak().level)
+    });
+    let listed = with_states(&app, found).await?;
+
+    let link = |selector: &Selector, since: &str, until: &str| {
+        let parameters = selector.parameters();
+        let parameters = parameters.iter().map(|(name, value)| (*name, &**value));
+        address("incidents", [("since", since), ("until", until)].into_iter().chain(parameters))
+    };
+    let of_task = |task: &str| Selector { task: literal(task), ..selector.clone() };
+    let rows = if selector.task.is_empty() { bursts(&listed) } else { singles(&listed) };
+    let row = |row: &Vec<&Listed>| match &row[..] {
+        [newest, .., oldest] => {
+            let [since, until] = [oldest, newest].map(|listed| listed.incident.start.to_string());
+            burst_row(row, &link(&of_task(&newest.incident.first().task), &since, &until))
+        }
+        _ => incident_row(row[0], now),
+    };
+    let from = first_row(&params, rows.len());
+    let content = html! {
+        div { h1 { "Incidents" } p #summary .meta { (summary(&listed, since, until)) } }
+        nav .chips aria-label="Time ranges" {
+            @for (value, label) in RANGES {
+                a .chip href=(link(&selector, value, "")) aria-current=[(value == range).then_some("true")] { (label) }
+            }
+            @if !selector.is_empty() {
+                a .chip .term href=(link(&Selector::default(), range, params.get("until"))) {
+                    span .unseen { "Remove filter " } (cut(&selector.to_string(), NAME)) span aria-hidden="true" { " ×" }
+                }
+            }
+        }
+        (incomplete_notice(&history))
+        @if listed.is_empty() { p .card .empty { "No alert has fired or recovered in this time." } }
+        @else {
+            div .columns .ranking-first {
+                (card("Rules that paged most", &ranking(&listed, |task| link(&of_task(task), range, params.get("until")))))
+                section #list aria-label="Incidents" {
+                    (paged(rows[from..].iter().map(row), from, rows.len(), &link(&selector, range, params.get("until"))))
+                }
+            }
+        }
+    };
+    layout::page(&app, Tab::Alerts, "Incidents", content).await
+}
+
+/// `GET /ui/message?topic=…&id=…&at=…`: `id` is that of a group, and `at` the time of the message.
+pub(super) async fn show_message(
+    app: AppState,
+    caller: Extension<Caller>,
+    params: Params,
+) -> PageResult {
+    let now = clock::now();
+    let (topic, id) = (params.get("topic"), params.get("id"));
+    let at = time_parameter(params.get("at"), now)?.unwrap_or(now);
+    let scope = IncidentScope::Group { topic: topic.into(), id: id.into() };
+    let query = IncidentQuery { scope, since: Time(i64::MIN), around: at, limit: MAX_RECORDS };
+    let (mut history, _) = incidents::read(&app, query).await?;
+    let found = Incident::of_message(Incident::split(std::mem::take(&mut history.history)), id, at);
+    let mut listed = with_states(&app, found).await?;
+    listed.sort_by_cached_key(|listed| {
+        let peak = listed.incident.peak();
+        (!listed.is_firing, Reverse(peak.level), peak.id.clone())
+    });
+
+    let group = id.to_owned();
+    let (open, in_group) = app.member.look(move |member| count_firing(member, &group)).await?;
+    let firing = listed.iter().filter(|listed| listed.is_firing).count();
+    // Once the incidents of this message are over, the group's alerts are another story.
+    let has_actions = in_group > 0 && (firing > 0 || listed.is_empty());
+    let token = form::token_field(&app, &caller).await?;
+    let title = match (listed.len(), firing) {
+        (0, _) => "The history does not have this message".to_owned(),
+        (all, 0) => format!("{}, no longer firing", count(all, "alert")),
+        (all, firing) if firing == all => format!("{} firing", count(all, "alert")),
+        (all, firing) => {
+            format!("{} of {} still firing", number(firing as u64), count(all, "alert"))
+        }
+    };
+    let from = first_row(&params, listed.len());
+    let content = html! {
+        div { h1 { (title) } p .meta { "Message of " (moment(at)) " · " (cut(id, LINE)) } }
+        @if has_actions {
+            div .buttons {
+                @if open > 0 {
+                    form method="post" action="acknowledge-alerts" {
+                        (token) input type="hidden" name="alert" value=(id);
+                        button #take .button .primary { "Acknowledge " (count(open, "alert")) }
+                    }
+                }
+                a .button href=(address("alerts", [("alert", id)])) { "Show the group now" }
+            }
+        }
+        (incomplete_notice(&history))
+        @if !listed.is_empty() {
+            @let rows = listed[from..].iter().map(|listed| incident_row(listed, now));
+            div #list { (paged(rows, from, listed.len(), &message_address(topic, id, at))) }
+        }
+    };
+    layout::page(&app, Tab::Alerts, &title, content).await
+}
+
+pub(super) fn message_address(topic: &str, group: &str, at: Time) -> String {
+    address("message", [("topic", topic), ("id", group), ("at", &at.to_string())])
+}
+
+pub(super) fn incident_address(topic: &str, incident: &Incident) -> String {
+    let at = incident.first().time.to_string();
+    address("alert", [("topic", topic), ("id", &incident.first().id), ("at", &at)])
+}
+
+/// Parses a time, or a duration before `now`. Returns `None` for an empty text.
+pub(super) fn time_parameter(text: &str, now: Time) -> ApiResult<Option<Time>> {
+    if text.is_empty() {
+        return Ok(None);
+    }
+    let expected = "a duration such as 24h, or a time such as 2026-01-31T03:00:00Z";
+    let invalid = || ApiError::bad(format!("invalid time {text:?}: expected {expected}"));
+    parse_time(text, now).map(Some).ok_or_else(invalid)
+}
+
+/// The firing alerts that a group has now: those that are not acknowledged, and all.
+fn count_firing(member: &Member, group: &str) -> (usize, usize) {
+    let (topic, ids) = member.group_alerts(group).unwrap_or_default();
+    let topics = member.topics();
+    let alerts = ids.iter().filter_map(|id| topics.alert(&topic, id));
+    alerts.filter(|alert| alert.level != Level::Ok).fold((0, 0), |(open, all), alert| {
+        let acknowledgement = member.acknowledgements().get(&alert.id);
+        (open + usize::from(!acknowledgement.is_some_and(|taken| taken.covers(&alert))), all + 1)
+    })
+}
+
+/// Finds out which incidents are still firing, and puts the newest first.
+async fn with_states(app: &App, incidents: Vec<Incident>) -> PageResult<Vec<Listed>> {
+    let list = |incident: Incident| {
+        let mut topics = incident.first().deliveries.iter().map(|delivery| &delivery.topic);
+        let named = topics.clone().find(|topic| !AnonymousTopic::is(topic));
+        let topic = named.or(topics.next()).cloned().unwrap_or_default();
+        Listed { incident, topic, is_firing: false }
+    };
+    let mut all: Vec<_> = incidents.into_iter().rev().map(list).collect();
+    let look = move |member: &Member| {
+        let topics = member.topics();
+        for listed in all.iter_mut().filter(|listed| listed.incident.end().is_none()) {
+            let current = topics.alert(&listed.topic, &listed.incident.first().id);
+            listed.is_firing = current.is_some_and(|alert| listed.incident.is_firing_as(&alert));
+        }
+        all
+    };
+    Ok(app.member.look(look).await?)
+}
+
+impl Listed {
+    /// The handlers that have told someone of the trouble.
+    fn told(&self) -> BTreeSet<&str> {
+        let sent = self.incident.sent().filter(|(record, _)| record.level != Level::Ok);
+        sent.map(|(_, delivery)| &*delivery.handler).collect()
+    }
+}
+
+fn singles(listed: &[Listed]) -> Vec<Vec<&Listed>> {
+    listed.iter().map(|listed| vec![listed]).collect()
+}
+
+/// The rows of a list, so that a flood does not hide the rest of a night.
+fn bursts(listed: &[Listed]) -> Vec<Vec<&Listed>> {
+    let mut by_task = BTreeMap::<_, Vec<_>>::new();
+    for listed in listed {
+        by_task.entry(&listed.incident.first().task).or_default().push(listed);
+    }
+    let is_close = |newer: &&Listed, older: &&Listed| {
+        newer.incident.start.since(older.incident.start) <= BURST_PAUSE
+    };
+    let mut rows = Vec::new();
+    for (task, listed) in by_task {
+        for run in listed.chunk_by(is_close) {
+            let is_burst = run.len() >= BURST && !task.is_empty();
+            rows.extend(run.chunks(if is_burst { run.len() } else { 1 }).map(<[_]>::to_vec));
+        }
+    }
+    rows.sort_by_key(|row| Reverse(row[0].incident.start));
+    rows
+}
+
+fn summary(listed: &[Listed], since: Time, until: Option<Time>) -> Markup {
+    let paged = listed.iter().filter(|listed| !listed.told().is_empty()).count();
+    let firing = listed.iter().filter(|listed| listed.is_firing).count();
+    html! {
+        (count(listed.len(), "incident")) " since " (moment(since))
+        @if let Some(until) = until { " until " (moment(until)) }
+        ". " (number(paged as u64)) " paged someone, " (number(firing as u64)) " still firing."
+    }
+}
+
+fn incomplete_notice(history: &History) -> Markup {
+    html! {
+        @if history.more {
+            p #cut .notice .warning { "There are too many incidents, so some are neither counted nor shown." }
+        }
+        @if !history.unanswered.is_empty() {
+            p #unanswered .notice .warning {
+                "No response from " (history.unanswered.join(", ")) ": some deliveries may be missing."
+            }
+        }
+    }
+}
+
+/// The rules by the number of their incidents that a handler has sent.
+fn ranking(listed: &[Listed], link: impl Fn(&str) -> String) -> Markup {
+    let mut counts = BTreeMap::<&str, (usize, usize)>::new();
+    for listed in listed.iter().filter(|listed| !listed.incident.first().task.is_empty()) {
+        let (paged, all) = counts.entry(&listed.incident.first().task).or_default();
+        *paged += usize::from(!listed.told().is_empty());
+        *all += 1;
+    }
+    let mut rules: Vec<_> = counts.into_iter().collect();
+    rules.sort_by_key(|(_, counts)| Reverse(*counts));
+    let most = rules.first().map_or(0, |(_, (paged, _))| *paged).max(1);
+    html! {
+        ol #ranking {
+            @for (task, (paged, all)) in rules.iter().take(MAX_RULES) {
+                li {
+                    a .title href=(link(task)) { (cut(task, NAME)) } " "
+                    span .meta { b { (number(*paged as u64)) } " of " (number(*all as u64)) " paged" }
+                    svg .strip aria-hidden="true" { rect width={ ((100 * paged).div_ceil(most)) "%" } height="100%" {} }
+                }
+            }
+        }
+    }
+}
+
+fn incident_row(listed: &Listed, now: Time) -> Markup {
+    let Listed { incident, topic, is_firing } = listed;
+    let AlertRecord { level, id, task, message, .. } = incident.peak();
+    let link = incident_address(topic, incident);
+    html! {
+        li .row id=(element_id(&link)) {
+            div .line {
+                span .state { (badge(*level)) }
+                span .what {
+                    a .title href=(link) { (cut(if message.trim().is_empty() { id } else { message }, LINE)) }
+                    (facts(incident.start, task, &listed.told()))
+                }
+                span .age {
+                    @if *is_firing { "firing for " (period(now.since(incident.start))) }
+                    @else if let Some(end) = incident.end() { "lasted " (period(end.since(incident.start))) }
+                    @else { "no longer firing" }
+                }
+            }
+        }
+    }
+}
+
+/// `burst` has the newest incident first.
+fn burst_row(burst: &[&Listed], link: &str) -> Markup {
+    let first = &burst[burst.len() - 1].incident;
+    let level = burst.iter().map(|listed| listed.incident.peak().level).max().unwrap_or_default();
+    let told = burst.iter().flat_map(|listed| listed.told()).collect();
+    let firing = burst.iter().filter(|listed| listed.is_firing).count();
+    html! {
+        li .row id=(element_id(link)) {
+            div .line {
+                span .state { (badge(level)) }
+                span .what {
+                    a .title href=(link) { (cut(&first.peak().message, LINE)) ", and " (number(burst.len() as u64 - 1)) " more" }
+                    (facts(first.start, &first.first().task, &told))
+                }
+                span .age { @if firing > 0 { (number(firing as u64)) " still firing" } @else { "no longer firing" } }
+            }
+        }
+    }
+}
+
+fn facts(start: Time, task: &str, told: &BTreeSet<&str>) -> Markup {
+    let told = Vec::from_iter(told.iter().copied()).join(", ");
+    html! {
+        span .meta {
+            @if !task.is_empty() { span .tag { (cut(task, NAME)) } " " }
+            span { (moment(start)) "," } " "
+            span { @if told.is_empty() { "nobody was told" } @else { "sent by " (cut(&told, NAME)) } }
+        }
+    }
+}
