@@ -7,7 +7,7 @@
 use alert::{
     ALERT_NAME, AlertGroup, Body, GroupedAlert, Level, Occasion, Title, escape_html, mentions,
 };
-use model::{Duration, Tags, Time};
+use model::{Duration, Time};
 
 use crate::{Context, fit, silence_link};
 
@@ -108,7 +108,7 @@ impl Layout {
         };
         let line = |alert: &&GroupedAlert| Link {
             text: describe(alert, body.level),
-            url: page.alert(&alert.event.body.id),
+            url: page.alert(&alert.event.body),
         };
         let rule = &body.data.task;
         let has_rule = !rule.is_empty() && !mentions(&title, rule);
@@ -245,8 +245,28 @@ impl<'a> Page<'a> {
         (!self.base.is_empty()).then(|| format!("{}/ui/{view}?{query}", self.base))
     }
 
-    pub(crate) fn alert(&self, id: &str) -> Option<String> {
-        self.url("alert", &[("topic", self.topic), ("id", id)])
+    /// The incident that an event belongs to. The time tells it from later ones with the same id.
+    pub(crate) fn alert(&self, body: &Body) -> Option<String> {
+        self.at_time("alert", body)
+    }
+
+    /// The incident of a message, or the list of them if it has several alerts.
+    fn message(&self, body: &Body, group: &AlertGroup) -> Option<String> {
+        match &group.alerts[..] {
+            [alert] => self.alert(&alert.event.body),
+            _ => self.at_time("message", body),
+        }
+    }
+
+    fn at_time(&self, view: &str, body: &Body) -> Option<String> {
+        self.url(view, &[("topic", self.topic), ("id", &body.id), ("at", &body.time.to_string())])
+    }
+
+    /// The link back from PagerDuty. Without `notify` or `external-url`, it is the address of the
+    /// API, as in the original.
+    pub(crate) fn client_url(c: &Context<'_>) -> String {
+        let page = c.event.group.as_ref().and_then(|group| Page::of(c).message(c.body(), group));
+        page.unwrap_or_else(|| c.api.to_owned())
     }
 
     fn silence(&self, body: &Body, group: &AlertGroup) -> Option<String> {
@@ -257,29 +277,14 @@ impl<'a> Page<'a> {
     }
 
     fn actions(&self, body: &Body, group: &AlertGroup) -> Vec<Link> {
-        let tags: Vec<String> = group.key.iter().flat_map(given_tags).collect();
-        let mut selection = vec![("topic", self.topic)];
-        selection.extend(tags.iter().map(|tag| ("tag", tag.as_str())));
         let is_on = body.level != Level::Ok;
-        let open = match (&group.key, is_on) {
-            (Some(_), true) => ("Open or acknowledge", self.url("alerts", &[("alert", &body.id)])),
-            (Some(_), false) => ("Show all", self.url("alerts", &selection)),
-            (None, true) => ("Open or acknowledge", self.alert(&body.id)),
-            (None, false) => ("Open", self.alert(&body.id)),
-        };
+        let open = (if is_on { "Open or acknowledge" } else { "Open" }, self.message(body, group));
         let silence = ("Silence", if is_on { self.silence(body, group) } else { None });
         let annotated = body.data.annotations.links().map(|(title, url)| (title, Some(url)));
         let all =
             [open].into_iter().chain(annotated).chain([silence]).filter(|(_, url)| url.is_some());
         all.map(|(text, url)| Link { text: text.to_owned(), url }).collect()
     }
-}
-
-/// `NAME=VALUE` for each tag that has a value.
-fn given_tags(tags: &Tags) -> impl Iterator<Item = String> {
-    tags.iter()
-        .filter(|(_, value)| !value.is_empty())
-        .map(|(name, value)| format!("{name}={value}"))
 }
 
 #[cfg(test)]
@@ -318,12 +323,16 @@ mod tests {
     #[test]
     fn each_receiver_gets_the_first_alerts_and_links_in_its_own_markup() {
         let link = "https://k.example.com/ui/alert?topic=t";
-        let markdown = format!(r"[\\<b\\> a\\_b]({link}&id=ping%2F5)");
+        let at = "at=1970-01-01T00%3A00%3A01Z";
+        let markdown = format!(r"[\\<b\\> a\\_b]({link}&id=ping%2F5&{at})");
         for (kind, alert) in [
-            ("slack", format!("• <{link}&amp;id=ping%2F5|&lt;b&gt; a_b>")),
+            ("slack", format!("• <{link}&amp;id=ping%2F5&amp;{at}|&lt;b&gt; a_b>")),
             ("discord", markdown.clone()),
             ("teams", markdown),
-            ("telegram", format!(r#"<a href=\"{link}&amp;id=ping%2F5\">&lt;b&gt; a_b</a>"#)),
+            (
+                "telegram",
+                format!(r#"<a href=\"{link}&amp;id=ping%2F5&amp;{at}\">&lt;b&gt; a_b</a>"#),
+            ),
             ("smtp", ">&lt;b&gt; a_b</a></li>".to_owned()),
             ("pagerduty2", r#""<b> a_b","and 294 more"]"#.to_owned()),
         ] {
@@ -342,6 +351,24 @@ mod tests {
                 "the network team",
             ] {
                 assert!(request.contains(part), "{kind} lacks {part}: {request}");
+            }
+        }
+    }
+
+    #[test]
+    fn pagerduty_links_back_to_the_incidents_of_a_message() {
+        let at = "at=1970-01-01T00%3A00%3A01Z";
+        let page = "https://k.example.com/ui";
+        for (event, expect) in [
+            (flood(1, "down"), format!("{page}/alert?topic=t&id=ping%2F0&{at}")),
+            (flood(2, "down"), format!("{page}/message?topic=t&id=kiln%3Abay%3Da&{at}")),
+            (Event { group: None, ..flood(1, "down") }, "http://me:9092/kapacitor/v1".to_owned()),
+        ] {
+            for kind in ["pagerduty", "pagerduty2"] {
+                let request = sent(kind, event.clone());
+                let body: serde_json::Value =
+                    serde_json::from_str(request.lines().last().expect("a body")).expect("JSON");
+                assert_eq!(body["client_url"], *expect, "{kind}");
             }
         }
     }

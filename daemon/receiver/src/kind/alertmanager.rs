@@ -69,7 +69,7 @@ fn alerts_of(c: &Context<'_>) -> Result<Vec<Value>, String> {
         // future.
         let time = time.min(c.now).to_string();
         let mut alert = json!({"labels": labels, "annotations": annotations(body), key: time});
-        if let Some(url) = Page::of(c).alert(&body.id) {
+        if let Some(url) = Page::of(c).alert(body) {
             alert["generatorURL"] = url.into();
         }
         alert
@@ -146,7 +146,7 @@ mod tests {
             },
             "annotations": {"summary": "kiln:bay=a is CRITICAL"},
             "startsAt": "1970-01-01T00:00:01Z",
-            "generatorURL": "https://k.example.com/ui/alert?topic=t&id=kiln%3Abay%3Da",
+            "generatorURL": "https://k.example.com/ui/alert?topic=t&id=kiln%3Abay%3Da&at=1970-01-01T00%3A00%3A01Z",
         });
         assert_eq!(sent(json!({"team": "{{ .Name }}-ops", "floor": 2}), Level::Ok, body), [expect]);
     }

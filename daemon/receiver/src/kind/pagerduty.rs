@@ -4,6 +4,7 @@
 use alert::Level;
 use serde_json::json;
 
+use crate::layout::Page;
 use crate::parameter::text;
 use crate::service_test::{Sets, sample};
 use crate::{ConfigSection, Context, HandlerKind, HandlerRequest, Http, Script, fit, fit_key};
@@ -48,7 +49,7 @@ fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
         "description": fit(&c.nonempty_message(), 1024),
         "details": fit(&details, most),
         "client": "kapacitor",
-        "client_url": c.api,
+        "client_url": Page::client_url(c),
     });
     Ok(Http { rate_limited: 403, ..Http::json("PagerDuty", c.section.text("url"), &body) }.into())
 }

@@ -3,6 +3,7 @@
 use serde_json::{Value, json};
 use tick::{ArgType, Signature};
 
+use crate::layout::Page;
 use crate::layout::annotations;
 use crate::parameter::{option, text};
 use crate::service_test::{Sets, sample};
@@ -95,7 +96,7 @@ fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
         "images": null,
         "links": if links.is_empty() { Value::Null } else { links.into() },
         "client": "kapacitor",
-        "client_url": c.api,
+        "client_url": Page::client_url(c),
     });
     let http = Http::json("PagerDuty2", c.section.text("url"), &body)
         .header("Accept", "application/vnd.pagerduty+json;version=2");

@@ -1,0 +1,258 @@
+"""Follows the links of real messages on a phone, before and after the recovery.
+
+The tests with InfluxDB share one member and run in order.
+"""
+
+import base64
+import concurrent.futures
+import json
+import math
+import pathlib
+import re
+import time
+import urllib.parse
+import urllib.request
+
+import pytest
+from axe_playwright_python.sync_playwright import Axe
+from playwright.sync_api import expect
+
+from browser import DESKTOP, PHONE
+from harness.checks import until
+from harness.member import NO_LOGIN
+from world import World
+
+# As a header, because a browser would send its login only after it was asked for one.
+ANN = {'Authorization': 'Basic ' + base64.b64encode(b'ann:secret').decode()}
+STEP = 10  # seconds between two points
+MINUTE = 60
+HOUR = 3600
+DISK = """var warn = 85.0
+var crit = 90.0
+stream
+    |from().measurement('disk').groupBy('host')
+    |alert()
+        .id('disk/{{ index .Tags "host" }}')
+        .message('Disk of {{ index .Tags "host" }} is {{ index .Fields "used" }} % full')
+        .warn(lambda: "used" > warn)
+        .crit(lambda: "used" > crit)
+        .stateChangesOnly()
+        .topic('alerts')
+"""
+LOAD = """stream
+    |from().measurement('system').groupBy('host')
+    |window().period(1m).every(1m).align()
+    |mean('load').as('load')
+    |alert()
+        .id('load/{{ index .Tags "host" }}')
+        .message('Load of {{ index .Tags "host" }} is {{ index .Fields "load" | printf "%.0f" }}')
+        .crit(lambda: "load" > 20.0)
+        .topic('alerts')
+"""
+
+
+def start(world, environment=None):
+    pager = {'KAPACITOR_PAGERDUTY2_ENABLED': 'true', 'KAPACITOR_PAGERDUTY2_URL': world.receiver.url + '/pager'}
+    world.start_member('one', {**pager, 'KAPACITOR_PAGERDUTY2_ROUTING_KEY': 'key', **(environment or {})})
+
+
+def define(world, tasks):
+    member = world.members['one']
+    notify = {'group-by': ['alertname'], 'wait': '1s', 'interval': '1s'}
+    pager = {'id': 'pager', 'kind': 'pagerduty2', 'match': 'level() == CRITICAL', 'notify': notify}
+    member.define_handler('alerts', pager)
+    member.define_handler('alerts', {'id': 'chat', 'kind': 'post', 'options': {'url': world.receiver_url}})
+    for task, script in tasks.items():
+        member.define(task, script, 'telegraf')
+
+
+@pytest.fixture(scope='module')
+def world(programs):
+    with World(programs) as world:
+        world.start_influxd()
+        users = pathlib.Path(world.dir, 'users.yaml')
+        users.write_text(json.dumps([{'name': 'ann', 'password': 'secret', 'permissions': ['api']}]))
+        login = {'KAPACITOR_AUTH_ENABLED': 'true', 'KAPACITOR_AUTH_USERS_FILE': str(users)}
+        start(world, {**login, 'KAPACITOR_AUTH_ANONYMOUS_0': 'read'})
+        define(world, {'disk-full': DISK, 'load-high': LOAD})
+        until('the member has subscribed', lambda: world.influxd.subscriptions('telegraf'))
+        yield world
+
+
+def points(series, field, start, end, value):
+    """`value` gets the seconds since `start`."""
+    times = range(int(start), int(end), STEP)
+    return ['%s %s=%.1f %d' % (series, field, value(at - start), at * 10**9) for at in times]
+
+
+def disk(host, used):
+    return ['disk,host=%s used=%s %d' % (host, used, time.time_ns())]
+
+
+def page_for(world, lines, action):
+    """Writes points, and returns the next event with this action that PagerDuty gets."""
+    before = len(world.receiver.received('pager'))
+    world.write(lines)
+
+    def new():
+        return [sent.json for sent in world.receiver.received('pager')[before:] if sent.json['event_action'] == action]
+
+    return until('PagerDuty gets a ' + action, new)[0]
+
+
+def link(message, text):
+    return next(link['href'] for link in message['links'] if link['text'].startswith(text))
+
+
+def check_fits_and_is_accessible(page):
+    assert page.evaluate('document.documentElement.scrollWidth') <= page.viewport_size['width'], 'the page fits'
+    results = Axe().run(page)
+    assert results.violations_count == 0, results.generate_report()
+
+
+def expect_timeline(page, *entries):
+    expect(page.locator('#events > li')).to_contain_text([re.compile(entry) for entry in entries])
+
+
+def test_the_message_of_a_group_leads_to_its_incidents_also_when_they_are_over(world, browser):
+    night = time.time() - 7 * HOUR
+
+    def load(start, end, values):
+        lines = []
+        for host, value in zip(['web-1', 'web-2', 'web-3'], values, strict=True):
+            series = 'system,host=' + host
+            lines += points(series, 'load', night + start * MINUTE, night + end * MINUTE, lambda _, value=value: value)
+        return lines
+
+    paged = page_for(world, load(0, 30, [2, 3, 4]) + load(30, 50, [40, 900, 4]), 'trigger')
+    page = browser.open(link(paged, 'Open'), PHONE)
+    expect(page.get_by_role('heading', level=1)).to_have_text('2 alerts firing')
+    expect(page.get_by_role('button', name='Acknowledge 2 alerts')).to_be_in_viewport(ratio=1)
+
+    resolved = page_for(world, load(50, 90, [2, 3, 4]), 'resolve')
+    for address in [link(paged, 'Open'), paged['client_url'], link(resolved, 'Open')]:
+        page.goto(address)
+        expect(page.get_by_role('heading', level=1)).to_have_text('2 alerts, no longer firing')
+        expect(page.locator('.row')).to_contain_text([re.compile('web-1.*pager.*lasted (19|2.) min'), 'web-2'])
+    expect(page.get_by_role('button')).to_have_count(0)
+    check_fits_and_is_accessible(page)
+
+    page.get_by_role('link', name='Load of web-1').tap()
+    plot = page.get_by_role('img', name='load over time, between 2 and 40')
+    expect(plot).to_be_visible()
+    band, whole = plot.locator('rect.critical').bounding_box(), plot.bounding_box()
+    assert band['x'] > whole['x'] + 30 and band['x'] + band['width'] < whole['x'] + whole['width'] - 30, 'margins'
+
+    # The address chooses neither the series nor the range, and a crowd costs no query.
+    queries = world.influxd.http_statistics()['queryReq']
+    address = page.url + '&tag=host%3Dweb-2&host=web-2&since=30d'
+    with concurrent.futures.ThreadPoolExecutor(10) as crowd:
+        for text in crowd.map(lambda _: urllib.request.urlopen(address).read().decode(), range(30)):
+            assert 'load over time, between 2 and 40' in text, 'each viewer gets the same plot'
+    assert world.influxd.http_statistics()['queryReq'] - queries < 15, 'the plot is reused'
+
+
+def test_the_link_of_a_page_tells_its_story_before_and_after_the_recovery(world, browser):
+    now = time.time()
+
+    def filling(seconds):
+        return 62 + 35 / (1 + math.exp((24 * MINUTE - seconds) / 150)) + math.sin(seconds / 40) / 3
+
+    paged = page_for(world, points('disk,host=db-1', 'used', now - 40 * MINUTE, now, filling), 'trigger')
+    page = browser.open(link(paged, 'Open or acknowledge'), PHONE, extra_http_headers=ANN)
+    expect(page.get_by_role('heading', level=1)).to_contain_text('Disk of db-1')
+    expect(page.locator('#told')).to_contain_text(re.compile('chat at .*pager at '))
+    expect(page.locator('#told')).to_be_in_viewport(ratio=1)
+    expect(page.get_by_role('img', name=re.compile('used over time, between 6.* and 9'))).to_be_in_viewport()
+    expect(page.locator('.threshold')).to_have_count(2)
+    expect(page.get_by_role('button', name='Acknowledge')).to_be_in_viewport(ratio=1)
+    browser.picture(page, 'incident-firing-phone')
+
+    page.get_by_role('button', name='Acknowledge').tap()
+    page.get_by_role('button', name='Unacknowledge').tap()
+    page.get_by_role('button', name='Acknowledge', exact=True).tap()
+    expect(page.locator('#acknowledged')).to_contain_text('ann')
+    page.goto(link(paged, 'Silence'))
+    page.get_by_label('Reason').fill('Deleting old backups')
+    page.get_by_role('button', name='Silence 1 alert').tap()
+    page.get_by_role('button', name='End silence').tap()
+    expect(page.locator('.row').first).to_contain_text('ENDED')
+    edit = {'vars': {'crit': {'type': 'float', 'value': 92}}}
+    world.members['one'].api('PATCH', '/tasks/disk-full', edit)
+
+    resolved = page_for(world, disk('db-1', 64), 'resolve')
+    story = [
+        'WARNING Disk of db-1 is 85',
+        'CRITICAL Disk of db-1 is 90',
+        'pager sent CRITICAL',
+        'Acknowledged by ann',
+        'The acknowledgement was withdrawn',
+        'Acknowledged by ann',
+        'Silenced until .* by ann: Deleting old backups',
+        'The silence ended',
+        'The rule was edited by admin$',
+        'OK Disk of db-1 is 64',
+        'pager sent OK',
+    ]
+    # Without a login, the page does not say what the edit has changed.
+    page = browser.open(link(paged, 'Open or acknowledge'), PHONE)
+    expect(page.locator('#heading')).to_contain_text(re.compile(r'RECOVERED.*It lasted 1\d min'))
+    expect(page.locator('#told')).to_be_in_viewport(ratio=1)
+    expect(page.get_by_role('img', name='used over time')).to_be_in_viewport()
+    expect(page.locator('#edited')).to_be_visible()
+    expect_timeline(page, *story)
+    expect(page.get_by_role('button', name='Acknowledge')).to_have_count(0)
+    check_fits_and_is_accessible(page)
+    browser.picture(page, 'incident-phone')
+    explain = page.get_by_role('link', name='Explain').get_attribute('href')
+    assert re.fullmatch(r'explain\?task=disk-full&alert=disk%2Fdb-1&at=.+', explain), explain
+    assert page.request.get(urllib.parse.urljoin(page.url, explain)).status == 401, 'explaining needs a login'
+
+    wide = browser.open(link(resolved, 'Open'), {**DESKTOP, 'height': 1170}, extra_http_headers=ANN)
+    expect(wide.locator('#events')).to_contain_text('The rule was edited by admin: crit: default → 92')
+    expect(wide.get_by_role('img', name='used over time')).to_be_visible()
+    browser.picture(wide, 'incident')
+
+    again = page_for(world, disk('db-1', 99), 'trigger')
+    for address in [link(paged, 'Open or acknowledge'), paged['client_url'], link(resolved, 'Open')]:
+        page.goto(address)
+        expect(page.locator('#heading')).to_contain_text('RECOVERED')
+        expect_timeline(page, *story)
+        expect(page.locator('#events')).not_to_contain_text('99 % full')
+    page.get_by_role('link', name='fired again').tap()
+    expect(page.get_by_role('heading', level=1)).to_have_text('Disk of db-1 is 99 % full')
+    expect(page.locator('#events')).not_to_contain_text('Acknowledged')
+    assert page.url == again['client_url'], 'the new message leads to the new incident'
+
+
+def test_the_incidents_of_the_last_day_name_the_rules_that_paged_most(world, browser):
+    page_for(world, disk('db-2', 95), 'trigger')
+    page = browser.open(world.page('one'), PHONE)
+    page.get_by_role('link', name='Past incidents').tap()
+    expect(page.locator('#summary')).to_contain_text(re.compile('5 incidents .* 5 paged someone, 2 still firing'))
+    expect(page.locator('#ranking li')).to_contain_text(['disk-full 3 of 3 paged', 'load-high 2 of 2 paged'])
+    expect(page.locator('.row')).to_contain_text(['db-2', 'firing for', 'lasted', 'Load of', 'Load of'])
+    check_fits_and_is_accessible(page)
+    browser.picture(browser.open(page.url, {**DESKTOP, 'height': 690}), 'incidents')
+    page.get_by_role('link', name='load-high').tap()
+    expect(page.locator('.row')).to_have_count(2)
+    page.goto(world.page('one') + 'ui/incidents?since=1h')
+    expect(page.locator('.row')).to_have_count(3)
+
+
+def test_without_influxdb_the_values_outlive_the_recovery_and_a_restart(programs, browser):
+    with World(programs, NO_LOGIN) as world:
+        start(world)
+        define(world, {'disk-full': DISK})
+        paged = page_for(world, disk('db-1', 95), 'trigger')
+        page_for(world, disk('db-1', 97) + disk('db-1', 40), 'resolve')
+        world.members['one'].stop()
+        start(world)
+        page = browser.open(paged['client_url'], PHONE)
+        expect(page.get_by_role('img', name='used: 3 values between 40 and 97')).to_be_visible()
+        expect(page.locator('.threshold')).to_have_count(2)
+        expect(page.locator('.strip rect')).to_have_class(['ok', 'ok', 'critical'])
+
+        long_ago = re.sub('at=.*', 'at=2001-01-01T00:00:00Z', page.url)
+        assert page.request.get(long_ago).status == 404, 'no other incident stands in for one that is gone'
+        page.close()
