@@ -36,7 +36,7 @@ VIEWS = [
     'ui/silences',
     'ui/tasks',
     'ui/task?id=requests',
-    'ui/explain?id=requests',
+    'ui/explain?task=requests',
     'ui/preview?id=requests',
     'ui/handlers',
     'ui/members',
@@ -210,6 +210,19 @@ def test_times_are_in_the_readers_zone_and_reading_needs_no_javascript(world, br
     page.get_by_label('Search alerts').fill('web-3')
     page.get_by_role('button', name='Apply').click()
     expect(page.locator('.row .title')).to_have_text([re.compile('Disk of web-3')])
+
+
+def test_an_explanation_takes_a_time_in_the_readers_zone(world, browser):
+    for options, sent in [
+        ({'timezone_id': 'Asia/Kathmandu'}, '2020-01-01T00%3A00%3A30.000Z'),
+        ({'java_script_enabled': False}, '2020-01-01T05%3A45%3A30'),
+    ]:
+        page = browser.open(world.page('one') + 'ui/task?id=requests', **options)
+        page.get_by_label('An earlier time').fill('2020-01-01T05:45:30')
+        page.get_by_role('button', name='Explain').click()
+        expect(page).to_have_url(re.compile('at=' + sent + '$'))
+        expect(page.get_by_label('An earlier time')).to_have_value('2020-01-01T05:45:30')
+        expect(page.locator('#explanation')).not_to_contain_text('nvalid time')
 
 
 def test_a_flood_becomes_one_message(world, browser):

@@ -1,19 +1,28 @@
 //! Explains why a task has or has not sent an alert for a series.
 //!
-//! 1. [`points`] or [`queries`] finds the selected series, with their latest data.
-//! 2. A [`task_copy`] of the task computes the values from that data. Its effects are discarded.
-//! 3. [`rule`] puts them beside the state of the running task, which alone decides the level.
-//! 4. [`ranking`] picks the series to show, and [`handlers`] follows their alerts further.
+//! 1. [`subject`] finds the task and the tags, also from the id of an alert.
+//! 2. [`points`] or [`queries`] finds the selected series, with their latest data.
+//! 3. A [`task_copy`] of the task computes the values from that data. Its effects are discarded.
+//! 4. [`rule`] puts them beside the state of the running task, which alone decides the level.
+//! 5. [`ranking`] picks the series to show, and [`handlers`] follows their alerts further.
+//! 6. [`look_back`] adds the [`reasons`] that lie in the past, for the most noteworthy series.
 //!
-//! For an earlier time, [`earlier_time`] puts a replay in the place of the running task.
+//! For an earlier time, [`earlier_time`] puts a replay in the place of the running task. An
+//! alert that has ended, or was firing at an earlier time, is a [`past_incident`].
 
+mod course;
 mod earlier_time;
 mod handlers;
+mod incident;
+mod look_back;
+mod past_incident;
 mod points;
 mod queries;
 mod ranking;
+mod reasons;
 mod rule;
 mod sample;
+mod subject;
 mod task_copy;
 mod words;
 
@@ -22,9 +31,9 @@ use std::time::Duration;
 
 use client::explain::{Cause, Explanation, SeriesExplanation, Verdict};
 use engine::{ActiveAlert, AlertPath, GroupState, Plan, SeriesKey, Settings};
-use futures::future::join_all;
+use futures::future::try_join_all;
 use host::system::{audit, clock};
-use model::{Tags, Time, nearest};
+use model::{Str, Tags, Time};
 use rules::inspect;
 use rules::inspect::findings::{Finding, FindingKind};
 use rules::inspect::overview::InspectionRequest;
@@ -34,9 +43,12 @@ use runtime::definition::{TaskDefinition, TaskError, TaskKind, TaskStatus};
 use tokio::task::block_in_place;
 use tokio::time::timeout;
 
-use self::rule::Story;
+use self::incident::Incident;
+use self::look_back::Past;
 pub use self::rule::closed_filter;
+use self::rule::{Sources, Story};
 use self::sample::Samples;
+use self::subject::Subject;
 use self::task_copy::TaskCopy;
 use crate::App;
 use crate::status::alerts::AlertSnapshot;
@@ -47,8 +59,10 @@ const MIN_PATIENCE: Duration = Duration::from_millis(900);
 /// The reason why there is no explanation.
 #[derive(Debug, thiserror::Error)]
 pub enum ExplainError {
-    #[error("there is no task {id:?}: {advice}")]
+    #[error("there is no task or alert {id:?}: {advice}")]
     UnknownTask { id: String, advice: String },
+    #[error("there is no alert {0:?}, now or in the history: see `kapacitor history`")]
+    UnknownAlert(String),
     /// The task cannot be run on the data of the time that was asked for.
     #[error("cannot replay that time: {0}")]
     Replay(String),
@@ -63,12 +77,27 @@ pub enum ExplainError {
 
 pub type ExplainResult<T> = Result<T, ExplainError>;
 
+/// What someone wants to have explained.
+pub struct Question {
+    /// The id of a task, or else of an alert. May be empty if `alert` is not.
+    pub task: String,
+    /// The id of an alert. Unless it is empty, it selects the series in place of `selected`.
+    pub alert: String,
+    pub selected: Tags,
+    /// How long to wait for the next point.
+    pub wait: Duration,
+    /// Set if the question is about an earlier time.
+    pub at: Option<Time>,
+}
+
 /// One request, with the task that it is about.
 struct Inquiry<'a> {
     app: &'a App,
     task: TaskDefinition,
     plan: Plan,
     settings: Settings,
+    /// Set if the request names an alert, whose tags are then the selected ones.
+    alert: Option<Str>,
     selected: Tags,
     /// How long to wait for the next point.
     wait: Duration,
@@ -76,37 +105,33 @@ struct Inquiry<'a> {
     at: Option<Time>,
 }
 
-/// Explains the selected series of a task. The result has points, conditions and handlers, so the
-/// caller needs the permission `api`.
-pub async fn explain(
-    app: &App,
-    id: &str,
-    selected: Tags,
-    wait: Duration,
-    at: Option<Time>,
-) -> ExplainResult<Explanation> {
-    let (task, _) = app.tasks.task(id).ok_or_else(|| unknown_task(app, id))?;
+/// Explains an alert, or the selected series of a task. The result has points, conditions and
+/// handlers, so the caller needs the permission `api`.
+pub async fn explain(app: &App, question: Question) -> ExplainResult<Explanation> {
+    let Subject { task: id, alert, selected, incident } = subject::find(app, &question).await?;
+    let Question { wait, at, .. } = question;
+    let Some((task, _)) = app.tasks.task(&id) else {
+        let incident = incident.ok_or_else(|| subject::unknown_task(app, &id))?;
+        let past = Past::unknown("the task no longer exists");
+        return past_incident::explain(app, None, &selected, &incident, &past).await;
+    };
     // An explanation quotes the script.
-    audit::record_read([rpc::SpecKey::task(id)]);
-    if task.status == TaskStatus::Disabled && at.is_none() {
+    audit::record_read([rpc::SpecKey::task(&id)]);
+
+    if task.status == TaskStatus::Disabled && at.is_none() && incident.is_none() {
         let answer = format!("The task is disabled: run `kapacitor enable {id}`.");
-        return Ok(only(id, Cause::Disabled.because(answer)));
+        return Ok(only(&id, Cause::Disabled.because(answer)));
     }
-    let plan = match block_in_place(|| app.runner.plan(&task)) {
-        Ok(plan) => plan,
-        Err(error) => return Ok(not_running(id, &error.to_string())),
+    let plan = match (block_in_place(|| app.runner.plan(&task)), &incident) {
+        (Ok(plan), _) => plan,
+        (Err(error), None) => return Ok(not_running(&id, &error.to_string())),
+        (Err(_), Some(incident)) => {
+            let past = Past::unknown("the script of the task is no longer valid");
+            return past_incident::explain(app, Some(&task), &selected, incident, &past).await;
+        }
     };
     let settings = app.runner.settings(&task);
-    Box::pin(Inquiry { app, task, plan, settings, selected, wait, at }.run()).await
-}
-
-fn unknown_task(app: &App, id: &str) -> ExplainError {
-    let ids = app.tasks.ids();
-    let advice = match nearest(id, ids.iter().map(String::as_str)) {
-        Some(near) => format!("did you mean {near:?}?"),
-        None => "see `kapacitor list tasks`".to_owned(),
-    };
-    ExplainError::UnknownTask { id: id.to_owned(), advice }
+    Box::pin(Inquiry { app, task, plan, settings, alert, selected, wait, at }.run(incident)).await
 }
 
 /// An explanation that has a verdict, but no series.
@@ -128,12 +153,21 @@ fn not_running(task: &str, why: &str) -> Explanation {
 }
 
 impl Inquiry<'_> {
-    async fn run(self) -> ExplainResult<Explanation> {
-        let id = &self.task.id;
+    async fn run(mut self, incident: Option<Incident>) -> ExplainResult<Explanation> {
         let paths: Vec<_> = self.plan.alert_paths().collect();
+        let sets_tags = paths.iter().flat_map(|path| &path.before).any(|node| node.sets_tags);
+        if self.alert.is_some() && sets_tags && self.task.kind == TaskKind::Stream {
+            self.selected = points::stored_tags(&self).await;
+        }
+
+        if let Some(incident) = incident {
+            let Self { app, task, selected, .. } = &self;
+            let past = look_back::around(&self, &paths, selected, &incident).await;
+            return past_incident::explain(app, Some(task), selected, &incident, &past).await;
+        }
         if paths.is_empty() {
             let answer = "The task cannot fire: its script has no alert() and no deadman().";
-            return Ok(only(id, Cause::NoAlertNode.because(answer)));
+            return Ok(only(&self.task.id, Cause::NoAlertNode.because(answer)));
         }
         match self.at {
             Some(at) => earlier_time::explain(&self, &paths, at).await,
@@ -159,27 +193,33 @@ impl Inquiry<'_> {
             samples.absence = self.closed_filter(paths).await.or(samples.absence);
         }
 
+        let published = alerts.matching(|alert| *alert.origin.task == **id);
+        let published: Vec<_> = published.iter().map(|listed| listed.alert).collect();
+        let outline = self.plan.outline();
+        let sources = Sources {
+            outline: &outline,
+            published: &published,
+            rows: &samples.rows,
+            now: clock::now(),
+        };
         let (stories, mut notes) = block_in_place(|| {
             let mut stories = Vec::new();
             for sample in &samples.all {
                 let trace = copy.trace_latest(sample, &samples);
                 let reached = paths.iter().filter(|path| sample.reaches(path));
-                stories.extend(
-                    reached.map(|path| rule::tell(sample, path, &trace, &state, clock::now())),
-                );
+                stories
+                    .extend(reached.map(|path| rule::tell(sample, path, &trace, &state, sources)));
             }
-            ranking::choose(stories)
+            ranking::choose(stories, self.alert.as_ref())
         });
         let is_active = stories.iter().any(|story| story.active.is_some());
-        let mut waits_for = samples.awaited.filter(|_| !is_active);
-        let complete = |story| self.complete(story, &samples, &copy, &state, &alerts);
-        let mut series = Vec::new();
-        for completed in join_all(stories.into_iter().map(complete)).await {
-            let (explained, missing) = completed?;
-            series.push(explained);
-            waits_for = waits_for.or(missing);
-        }
-        series.sort_by_key(|series| series.verdict.cause);
+        let complete = |story| self.complete(story, &samples, &copy, &state, sources, &alerts);
+        let (stories, missing): (Vec<_>, Vec<_>) =
+            try_join_all(stories.into_iter().map(complete)).await?.into_iter().unzip();
+        let awaited = samples.awaited.filter(|_| !is_active);
+        let mut waits_for = awaited.or(missing.into_iter().flatten().next());
+        let is_stored = samples.is_stored || !samples.rows.is_empty();
+        let mut series = self.conclude(stories, is_stored).await?;
 
         let mistake = findings.iter().find(|finding| is_about_data(finding));
         let mistake = mistake.map(|finding| words::no_data(&finding.to_string()));
@@ -200,16 +240,23 @@ impl Inquiry<'_> {
             (None, None) => samples.absence.clone().unwrap_or_else(words::no_alert_node),
         };
         notes.extend(samples.notes.iter().cloned());
-        notes.extend(findings.iter().map(|finding| words::sentence(&finding.to_string())));
-        if state.is_catching_up {
-            notes
-                .push("The task is reading earlier points, and judges new ones after that.".into());
-        }
-        let is_news = findings.is_empty() && verdict.cause != Cause::Error;
-        notes.extend(state.problem.as_deref().filter(|_| is_news).map(words::sentence));
+        notes.extend(notes_on_task(&findings, &state, verdict.cause));
         notes.retain(|note| !verdict.answer.contains(note));
         let waits_for = waits_for.map(str::to_owned);
         Ok(Explanation { series, notes, waits_for, ..only(id, verdict) })
+    }
+
+    /// Sorts the stories, and looks back on the last one, whose verdict is the answer.
+    async fn conclude(
+        &self,
+        mut stories: Vec<Story<'_>>,
+        is_stored: bool,
+    ) -> ExplainResult<Vec<SeriesExplanation>> {
+        stories.sort_by_key(|story| story.verdict.cause);
+        if let Some(last) = stories.last_mut() {
+            Box::pin(look_back::extend(self, last, is_stored)).await?;
+        }
+        Ok(stories.into_iter().map(Story::into_explanation).collect())
     }
 
     /// The time limit for a round of reading.
@@ -300,8 +347,9 @@ impl Inquiry<'_> {
         samples: &Samples,
         copy: &TaskCopy,
         state: &'a SeriesState,
+        sources: Sources<'a>,
         alerts: &AlertSnapshot,
-    ) -> ExplainResult<(SeriesExplanation, Option<&'static str>)> {
+    ) -> ExplainResult<(Story<'a>, Option<&'static str>)> {
         let Story { sample, path, .. } = story;
         let remembers = path.before.iter().chain([&path.alert]).any(|node| node.remembers);
         let needs_past = remembers && samples.is_stored && path.options.deadman.is_none();
@@ -312,13 +360,24 @@ impl Inquiry<'_> {
         let (past, deliveries) = tokio::join!(past, handlers::deliveries(self, story.active));
         if let Some(trace) = past.and_then(|past| block_in_place(|| copy.trace_past(sample, &past)))
         {
-            story = rule::tell(sample, path, &trace, state, clock::now());
+            story = rule::tell(sample, path, &trace, state, sources);
         }
         let missing = deliveries.is_none().then_some("the history of alerts");
         handlers::follow(self, &mut story, copy, alerts, deliveries.unwrap_or_default()).await?;
-        let Story { steps, verdict, .. } = story;
-        Ok((SeriesExplanation { tags: words::tags(&sample.tags), steps, verdict }, missing))
+        Ok((story, missing))
     }
+}
+
+/// What is wrong with the task as a whole.
+fn notes_on_task(findings: &[Finding], state: &SeriesState, cause: Cause) -> Vec<String> {
+    let mut notes: Vec<_> =
+        findings.iter().map(|finding| words::sentence(&finding.to_string())).collect();
+    if state.is_catching_up {
+        notes.push("The task is reading earlier points, and judges new ones after that.".into());
+    }
+    let is_news = findings.is_empty() && cause != Cause::Error;
+    notes.extend(state.problem.as_deref().filter(|_| is_news).map(words::sentence));
+    notes
 }
 
 fn is_about_data(finding: &Finding) -> bool {

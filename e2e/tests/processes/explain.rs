@@ -72,7 +72,7 @@ fn the_causes_within_a_rule_are_named() {
     for (path, text) in [
         ("/ui/task?id=filter", "Points of filter have arrived, but none has matched"),
         ("/ui/task?id=where", "no point has passed the filter in line 1"),
-        ("/ui/explain?id=filter&tags=host%3Ddb1", "drops the point"),
+        ("/ui/explain?task=filter&tags=host%3Ddb1", "drops the point"),
     ] {
         let page = member.get(path).expect("served").text();
         assert!(page.contains(text), "{page}");
@@ -119,6 +119,101 @@ fn the_causes_after_a_rule_are_named_and_asking_sends_nothing() {
     assert_eq!(receiver.count(), 2);
     let task = member.json("/tasks/sent").expect("shown");
     assert_eq!(task["stats"]["node-stats"]["alert2"]["collected"], 1);
+}
+
+#[test]
+fn the_id_of_an_alert_tells_why_someone_was_paged() {
+    let (member, influxd) = site();
+    let rule = |task: &str, warn: u8| script(task, &format!(r#"ALERT.warn(lambda: "v" > {warn})"#));
+    let write =
+        |task: &str, value: u8| influxd.write("telegraf", &format!("{task},host=db1 v={value}"));
+    let says = |task: &str, text: &str| {
+        until(&format!("{task}: {text}"), || {
+            let said = member.cli(&["explain", &format!("{task}/db1")]);
+            let is_named = said.out.lines().last().is_some_and(|line| line.contains(text));
+            is_named.then_some(()).ok_or(format!("{said:?}"))
+        });
+    };
+    for task in ["spike", "muted", "taken", "limit"] {
+        member.define(task, &rule(task, 80));
+        write(task, 70);
+        explains(&member, task, "host=db1", "within-limit", "false for v=70");
+    }
+
+    write("spike", 99);
+    says("spike", "Firing: CRITICAL");
+    write("spike", 1);
+    says("spike", r#"a spike: "v" > 90 was true for a single value"#);
+    let page = member.get("/ui/explain?task=spike&alert=spike/db1").expect("served").text();
+    assert!(page.contains("It was a spike"), "{page}");
+    member.cli(&["delete", "tasks", "spike"]);
+    says("spike", "raised with v=99. What led to that is not known");
+
+    let silence = json!({"task": "muted", "end": "2100-06-01T00:00:00Z", "comment": "disks"});
+    let silence = member.send("POST", "/silences", &silence).expect("silenced");
+    write("muted", 99);
+    says("muted", "Firing: CRITICAL");
+    let silence: serde_json::Value = serde_json::from_str(&silence.text()).expect("JSON");
+    member.cli(&["silence", "end", silence["id"].as_str().expect("an id")]);
+    says("muted", r#"("disks") ran out at"#);
+
+    write("taken", 85);
+    says("taken", "Firing: WARNING");
+    member.send("POST", "/acknowledgements", &json!({"task": "taken"})).expect("acknowledged");
+    write("taken", 99);
+    until("the acknowledgement is deleted", || {
+        let all = member.json("/acknowledgements")?;
+        (all["acknowledgements"] == json!([])).then_some(()).ok_or(all.to_string())
+    });
+    says("taken", "as WARNING, but then rose to CRITICAL");
+    says("taken", "in an incident that began at");
+
+    member.send("PATCH", "/tasks/limit", &json!({"script": rule("limit", 60)})).expect("changed");
+    write("limit", 70);
+    says("limit", "It fired because the task was changed");
+}
+
+#[test]
+fn the_hour_before_shows_resets_and_a_series_that_has_stopped() {
+    let (member, influxd) = site();
+    let now = SystemTime::UNIX_EPOCH.elapsed().expect("after 1970").as_secs();
+    let lines = (1..=30).map(|minutes| {
+        let time = now - 60 * minutes;
+        let value = if minutes % 4 == 0 { 1 } else { 99 };
+        let stopped = format!("past,host=db2 v=1 {}000000000", time - 600);
+        format!("past,host=db1 v={value} {time}000000000\n{stopped}\n")
+    });
+    influxd.write("telegraf", &lines.collect::<String>());
+    member.define("past", &script("past", "ALERT.for(10m)"));
+    influxd.write("telegraf", "past,host=db1 v=99");
+    explains(&member, "past", "host=db1", "pending", "reset the timer of .for(10m) 7 times");
+    explains(&member, "past", "host=db2", "no-data", "a point at least every 1m0s");
+}
+
+#[test]
+fn a_join_is_explained_by_all_of_its_inputs() {
+    let (member, influxd) = site();
+    let judge = r#".as('a', 'b')|alert().crit(lambda: "a.v" > "b.v")"#;
+    let branches = r#"var all = stream|from('http').groupBy('host')
+        all|where(lambda: "code" == '500')|sum('v').as('v')|join(all|sum('v').as('v'))"#;
+    member.define("ratio", &format!("{branches}{judge}"));
+    let now = SystemTime::UNIX_EPOCH.elapsed().expect("after 1970").as_secs();
+    let lines = [now - 86_460, now - 20, now - 10, now].map(|time| {
+        format!("http,host=db1,code=200 v=99 {time}000000000\nhttp,host=db1,code=500 v=1 {time}000000000\n")
+    });
+    influxd.write("telegraf", &lines.concat());
+    explains(&member, "ratio", "host=db1", "within-limit", "false for a.v=1, b.v=100");
+
+    let query = "batch|query('SELECT mean(v) AS v FROM telegraf.autogen.http').period(1h).every(1s).groupBy('host')";
+    let script = format!("var old = {query}.offset(1d)\n{query}|join(old){judge}");
+    member.define_of("batch", "halved", &script);
+    explains(
+        &member,
+        "halved",
+        "host=db1",
+        "error",
+        "Add |shift(1d) to the input that ends in line 1",
+    );
 }
 
 #[test]

@@ -81,7 +81,7 @@ fn without_a_login_people_can_look_write_points_and_silence() {
         ("GET /ui/task?id=cpu", "", 200),
         ("GET /v1/nothing", "", 404),
         ("GET /ui/script?id=cpu", "", 401),
-        ("GET /ui/explain?id=cpu", "", 401),
+        ("GET /ui/explain?task=cpu", "", 401),
         ("GET /v1/explain?task=cpu", "", 401),
         ("GET /v1/tasks?fields=script", "", 401),
         ("GET /v1preview/tasks/cpu/o", "", 401),

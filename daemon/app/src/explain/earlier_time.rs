@@ -2,24 +2,24 @@
 //! the history shows what was really sent: today's handlers and silences cannot tell that.
 
 use alert::{AnonymousTopic, Level};
-use client::explain::{Cause, Explanation, SeriesExplanation, Step, Verdict};
+use client::explain::{Cause, Explanation, Step, Verdict};
 use engine::{AlertPath, tags_agree};
 use futures::future::try_join_all;
 use model::{Duration, Time};
 use notify::{AlertRecord, DeliveryRecord, DeliveryState, Field, HistoryQuery, Matcher, Selector};
 use rules::inspect::series_state::SeriesState;
 use runtime::definition::TaskKind;
-use tokio::sync::Semaphore;
 use tokio::task::block_in_place;
 use tokio::time::timeout;
 
 use super::handlers::{self, CLOCK_MARGIN};
-use super::rule::{self, Story};
+use super::rule::{self, Sources, Story};
 use super::sample::Samples;
-use super::task_copy::{TaskCopy, Trace};
+use super::task_copy::{REPLAYS, TaskCopy, Trace};
 use super::words::{self, TOO_SLOW, sentence, time};
 use super::{ExplainError, ExplainResult};
 use super::{Inquiry, only, points, queries, ranking};
+use crate::App;
 use crate::status::history;
 
 /// The least time that a replay may take.
@@ -28,9 +28,6 @@ pub(super) const PATIENCE: std::time::Duration = std::time::Duration::from_secs(
 /// How far back the last change of an alert is looked for, and among how many.
 const HISTORY: Duration = Duration::from_secs(7 * 24 * 3_600);
 const MAX_CHANGES: usize = 1_000;
-
-/// Allows one replay at a time, because each holds its data and keeps a core busy.
-static REPLAYS: Semaphore = Semaphore::const_new(1);
 
 struct Replay {
     samples: Samples,
@@ -48,15 +45,16 @@ pub(super) async fn explain(
     let replayed = timeout(inquiry.patience(), replay(inquiry, paths, at)).await;
     let Replay { samples, results, start } =
         replayed.unwrap_or_else(|_| Err(TOO_SLOW.to_owned())).map_err(ExplainError::Replay)?;
+    let outline = inquiry.plan.outline();
+    let sources = Sources { outline: &outline, published: &[], rows: &samples.rows, now: at };
     let mut stories = Vec::new();
     for (sample, (trace, state)) in samples.all.iter().zip(&results) {
         let reached = paths.iter().filter(|path| sample.reaches(path));
-        stories.extend(reached.map(|path| rule::tell(sample, path, trace, state, at)));
+        stories.extend(reached.map(|path| rule::tell(sample, path, trace, state, sources)));
     }
-    let (stories, mut notes) = ranking::choose(stories);
-    let mut series =
-        try_join_all(stories.into_iter().map(|story| with_history(inquiry, story, at))).await?;
-    series.sort_by_key(|series| series.verdict.cause);
+    let (stories, mut notes) = ranking::choose(stories, inquiry.alert.as_ref());
+    let stories = stories.into_iter().map(|story| with_history(inquiry, story, at));
+    let series = inquiry.conclude(try_join_all(stories).await?, true).await?;
 
     notes.extend(samples.notes);
     notes.push(if series.is_empty() {
@@ -75,7 +73,7 @@ pub(super) async fn explain(
 
 async fn replay(inquiry: &Inquiry<'_>, paths: &[AlertPath], at: Time) -> Result<Replay, String> {
     let _turn = REPLAYS.acquire().await;
-    let copy = block_in_place(|| TaskCopy::new(inquiry))?;
+    let copy = block_in_place(|| TaskCopy::for_replay(inquiry, inquiry.patience()))?;
     let keep = paths.iter().filter_map(|path| path.options.keep).max().unwrap_or_default();
     let lookback = Duration(copy.lookback().0.saturating_add(keep.min(HISTORY).0));
     let samples = match inquiry.task.kind {
@@ -96,21 +94,23 @@ async fn replay(inquiry: &Inquiry<'_>, paths: &[AlertPath], at: Time) -> Result<
 }
 
 /// Adds what really happened. If that differs from the replay, the answer has both.
-async fn with_history(
+async fn with_history<'a>(
     inquiry: &Inquiry<'_>,
-    story: Story<'_>,
+    story: Story<'a>,
     at: Time,
-) -> ExplainResult<SeriesExplanation> {
+) -> ExplainResult<Story<'a>> {
     let change = last_change(inquiry, &story, at).await?;
-    let Story { sample, active, mut steps, mut verdict, .. } = story;
+    let Story { active, mut steps, mut verdict, .. } = story;
     if let Some(AlertRecord { id, level, raised, .. }) = &change {
         steps.push(Step::new("history", &**id, format!("{level} since {}", time(*raised))));
     }
     let level = active.map_or(Level::Ok, |active| active.alert.level);
     let is_firing = verdict.cause == Cause::Waiting;
-    match change.filter(|change| change.level > Level::Ok) {
+    let change = change.filter(|change| change.level > Level::Ok);
+    let firing = change.as_ref().map(|change| change.id.clone());
+    match change {
         Some(change) => {
-            let sent = deliveries(inquiry, &change, at, &mut steps).await?;
+            let sent = deliveries(inquiry.app, &change, at, &mut steps).await?;
             let real = format!("{} since {}. {}", change.level, time(change.raised), sent.answer);
             verdict = if is_firing && change.level == level {
                 sent.cause.because(format!("Firing: {real}"))
@@ -128,7 +128,7 @@ async fn with_history(
         }
         None => {}
     }
-    Ok(SeriesExplanation { tags: words::tags(&sample.tags), steps, verdict })
+    Ok(Story { firing, steps, verdict, ..story })
 }
 
 /// The last change of level that data from before `at` has caused.
@@ -157,13 +157,13 @@ async fn last_change(
 }
 
 /// Adds a step for each handler, and returns a sentence about each one that matched.
-async fn deliveries(
-    inquiry: &Inquiry<'_>,
-    AlertRecord { id, level, raised, .. }: &AlertRecord,
+pub(super) async fn deliveries(
+    app: &App,
+    AlertRecord { task, id, level, raised, .. }: &AlertRecord,
     at: Time,
     steps: &mut Vec<Step>,
 ) -> ExplainResult<Verdict> {
-    let recorded = handlers::recorded(inquiry, id, *level, *raised..at.max(*raised)).await;
+    let recorded = handlers::recorded(app, task, id, *level, *raised..at.max(*raised)).await;
     let recorded = recorded.ok_or(ExplainError::NoHistory)?;
     let mut worst = Cause::NoHandler;
     let mut sentences = Vec::new();

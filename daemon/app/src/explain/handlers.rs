@@ -20,6 +20,7 @@ use super::Inquiry;
 use super::rule::Story;
 use super::task_copy::TaskCopy;
 use super::words::{self, time};
+use crate::App;
 use crate::status::alerts::{AlertSnapshot, Selection};
 use crate::status::history;
 
@@ -48,33 +49,34 @@ pub(super) async fn deliveries(
     let Some(alert) = alert else { return Some(Deliveries::new()) };
     let now = clock::now();
     let since = alert.since.min(now).minus(CLOCK_MARGIN);
-    recorded(inquiry, &alert.id, alert.level, since..now).await
+    let read = recorded(inquiry.app, &inquiry.task.id, &alert.id, alert.level, since..now);
+    timeout(inquiry.patience(), read).await.ok()?
 }
 
 /// The deliveries of an alert that has this level at the end of a time range.
 pub(super) async fn recorded(
-    inquiry: &Inquiry<'_>,
+    app: &App,
+    task: &str,
     id: &Str,
     level: Level,
     Range { start: since, end: until }: Range<Time>,
 ) -> Option<Deliveries> {
     let mut deliveries = Deliveries::new();
-    let selector =
-        Selector { task: inquiry.task.id.clone(), alert: id.to_string(), ..Selector::default() };
+    let selector = Selector { task: task.to_owned(), alert: id.to_string(), ..Selector::default() };
     let query = HistoryQuery { since, until, selector, changes_only: false, limit: LAST_EVENTS };
     let read = async {
-        let last = history::read(inquiry.app, query.clone()).await.ok()?;
+        let last = history::read(app, query.clone()).await.ok()?;
         if !last.more {
             return Some(last.history);
         }
         // A handler that sends only changes has handled the first event of the level.
         let changes = HistoryQuery { changes_only: true, ..query };
-        let mut all = history::read(inquiry.app, changes).await.ok()?.history;
+        let mut all = history::read(app, changes).await.ok()?.history;
         all.extend(last.history);
         all.sort_by_key(|record| record.raised);
         Some(all)
     };
-    let records = timeout(inquiry.patience(), read).await.ok()??;
+    let records = read.await?;
     let own = records.into_iter().rev().filter(|record| record.id == *id);
     let is_telling = |delivery: &DeliveryRecord| {
         !matches!(
@@ -167,7 +169,7 @@ pub(super) async fn follow(
     Ok(())
 }
 
-/// Points to the history, if the alert has been on in the last day.
+/// Points to the last incident, if the alert has been on in the last day.
 fn last_recovery(inquiry: &Inquiry<'_>, story: &Story<'_>, alerts: &AlertSnapshot) -> Option<Step> {
     let task = &inquiry.task.id;
     let source = Source::of_node(None, task, &story.path.alert.name);
@@ -177,8 +179,8 @@ fn last_recovery(inquiry: &Inquiry<'_>, story: &Story<'_>, alerts: &AlertSnapsho
             && alert.origin.source == source
             && tags_agree(&alert.origin.tags, story.group)
     })?;
-    let result =
-        format!("recovered at {}: see `kapacitor history -task {task}`", time(alert.since));
+    let at = time(alert.since);
+    let result = format!("recovered at {at}: see `kapacitor explain '{}' -at '{at}'`", alert.id);
     Some(Step::new("earlier", &*alert.id, result))
 }
 

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use engine::TaskKey;
 use host::system::clock;
 use influx::{Client, ident};
-use model::{Duration, Point, Tags, Time};
+use model::{Duration, Point, Str, Tags, Time};
 use parking_lot::Mutex;
 use replica::Points;
 use rules::inspect::findings::suggest;
@@ -35,6 +35,8 @@ const MAX_PAST_POINTS: usize = 20_000;
 
 /// Maximum number of series, or values of a tag, among which a similar one is looked for.
 const MAX_COMPARED: usize = 10_000;
+
+const NO_INFLUXDB: &str = "this member has no [[influxdb]] to read past data from";
 
 pub(super) async fn latest(inquiry: &Inquiry<'_>) -> Samples {
     let listener = Arc::new(Listener { selected: inquiry.selected.clone(), ..Listener::default() });
@@ -76,7 +78,7 @@ pub(super) async fn latest(inquiry: &Inquiry<'_>) -> Samples {
 /// The last points that InfluxDB has from before the time of the inquiry.
 pub(super) async fn earlier(inquiry: &Inquiry<'_>) -> Result<Samples, String> {
     if sources(inquiry).is_empty() {
-        return Err("this member has no [[influxdb]] to read past data from".to_owned());
+        return Err(NO_INFLUXDB.to_owned());
     }
     let mut samples = Samples::default();
     match stored(inquiry).await? {
@@ -95,10 +97,23 @@ pub(super) async fn before(
     end: Time,
 ) -> Result<Vec<Arc<Point>>, String> {
     let tags = shared_tags(&inquiry.plan, &point.tags);
-    let times = point.time.minus(lookback)..end.plus(Duration(1));
-    let read =
-        read(inquiry, Extent { times: &times, tags: &tags, only_latest: false }, MAX_PAST_POINTS);
-    let mut points = timeout(inquiry.patience(), read).await.map_err(|_| words::TOO_SLOW)??;
+    let read = between(inquiry, &tags, point.time.minus(lookback), end);
+    timeout(inquiry.patience(), read).await.map_err(|_| words::TOO_SLOW)?
+}
+
+/// The points with these tags from `start` up to and including `end`, in order of time.
+pub(super) async fn between(
+    inquiry: &Inquiry<'_>,
+    tags: &Tags,
+    start: Time,
+    end: Time,
+) -> Result<Vec<Arc<Point>>, String> {
+    if sources(inquiry).is_empty() {
+        return Err(NO_INFLUXDB.to_owned());
+    }
+    let times = start..end.plus(Duration(1));
+    let extent = Extent { times: &times, tags, only_latest: false };
+    let mut points = read(inquiry, extent, MAX_PAST_POINTS).await?;
     if points.len() > MAX_PAST_POINTS {
         return Err(format!(
             "the value depends on over {MAX_PAST_POINTS} points; use `kapacitor test -since`"
@@ -106,6 +121,20 @@ pub(super) async fn before(
     }
     points.sort_by_key(|point| point.time);
     Ok(points)
+}
+
+/// The selected tags without those that InfluxDB lacks, because the task has added them.
+pub(super) async fn stored_tags(inquiry: &Inquiry<'_>) -> Tags {
+    let known = timeout(inquiry.patience(), tag_values(inquiry)).await;
+    let known = known.ok().and_then(Result::ok).unwrap_or_default();
+    if known.is_empty() {
+        return inquiry.selected.clone();
+    }
+    let is_stored = |(name, value): &&(Str, Str)| {
+        let values = known.get(&**name);
+        values.is_some_and(|values| values.contains(&**value) || values.len() >= MAX_COMPARED)
+    };
+    inquiry.selected.iter().filter(is_stored).cloned().collect()
 }
 
 enum Stored {

@@ -34,7 +34,7 @@ static NAMES: LazyLock<Regex> = LazyLock::new(|| {
 });
 
 pub(super) async fn latest(inquiry: &Inquiry<'_>) -> ExplainResult<Samples> {
-    let Inquiry { app, plan, settings, selected, .. } = inquiry;
+    let Inquiry { app, plan, settings, .. } = inquiry;
     let mut samples = Samples::default();
     let now = clock::now();
     let state = inspect::series_state::read(&app.tasks, inquiry.state_request(&samples)).await?;
@@ -77,7 +77,7 @@ pub(super) async fn latest(inquiry: &Inquiry<'_>) -> ExplainResult<Samples> {
         }
     }
     let rows = std::mem::take(&mut samples.rows);
-    let wanted = rows.iter().filter(|rows| has_tags(rows.batch.group.tags(), selected));
+    let wanted = rows.iter().filter(|rows| is_selected(inquiry, rows));
     samples.add(wanted.map(|rows| Sample {
         tags: rows.batch.group.tags().clone(),
         data: Data::Rows(rows.clone()),
@@ -139,7 +139,7 @@ pub(super) async fn earlier(
     }
     rows.sort_by_key(|rows| rows.at);
     let mut last = BTreeMap::new();
-    for rows in rows.iter().filter(|rows| has_tags(rows.batch.group.tags(), selected)) {
+    for rows in rows.iter().filter(|rows| is_selected(inquiry, rows)) {
         last.insert((rows.batch.group.tags().clone(), rows.node), Data::Rows(rows.clone()));
     }
     let why = match &rows[..] {
@@ -150,6 +150,15 @@ pub(super) async fn earlier(
     let mut samples = Samples { rows, absence, ..Samples::default() };
     samples.add(last.into_iter().map(|((tags, _), data)| Sample { tags, data }));
     Ok(samples)
+}
+
+fn is_selected(inquiry: &Inquiry<'_>, rows: &Rows) -> bool {
+    let tags = rows.batch.group.tags();
+    match inquiry.alert {
+        // An alert may have more tags than its query is grouped by.
+        Some(_) => engine::tags_agree(tags, &inquiry.selected),
+        None => has_tags(tags, &inquiry.selected),
+    }
 }
 
 /// The times of the last `limit` queries.

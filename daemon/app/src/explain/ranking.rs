@@ -4,14 +4,25 @@ use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 use client::explain::Cause;
+use model::Str;
 
 use super::rule::Story;
 use super::words;
 
 const MAX_SHOWN: usize = 5;
 
-/// Returns the most noteworthy stories, and notes about the others.
-pub(super) fn choose(mut stories: Vec<Story<'_>>) -> (Vec<Story<'_>>, Vec<String>) {
+/// Returns the most noteworthy stories, and notes about the others. `alert` is the id that was
+/// asked for.
+pub(super) fn choose<'a>(
+    mut stories: Vec<Story<'a>>,
+    alert: Option<&Str>,
+) -> (Vec<Story<'a>>, Vec<String>) {
+    let is_asked_for =
+        |story: &Story<'_>| story.active.is_some_and(|active| Some(&active.alert.id) == alert);
+    if stories.iter().any(is_asked_for) {
+        stories.retain(is_asked_for);
+    }
+
     let mut notes = Vec::new();
     let is_filtered = |story: &Story<'_>| story.verdict.cause == Cause::Filtered;
     let passing = stories.iter().filter(|story| !is_filtered(story));

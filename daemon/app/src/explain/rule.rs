@@ -1,21 +1,22 @@
 //! Follows one series through the nodes before an alert, with one step for each of them.
 
+mod branches;
 mod verdict;
 
 use std::collections::BTreeSet;
 
-use alert::Level;
-use client::explain::{Cause, Step, Verdict};
+use alert::{CurrentAlert, Level};
+use client::explain::{Cause, SeriesExplanation, Step, Verdict};
 use engine::{
-    ActiveAlert, AlertPath, Condition, DroppedSeries, GroupState, NodeTrace, PathNode, Test,
-    tags_agree,
+    ActiveAlert, AlertPath, Condition, DroppedSeries, GroupState, NodeOutline, NodeTrace, PathNode,
+    Test, tags_agree,
 };
 use model::{Fields, Str, Tags, Time};
 use rules::inspect::overview::TaskInspection;
 use rules::inspect::series_state::{SeriesState, has_tags};
 use tick::ast::ExprKind;
 
-use super::sample::{Data, Sample};
+use super::sample::{Data, Rows, Sample};
 use super::task_copy::Trace;
 use super::words::{self, age, count, time};
 
@@ -27,15 +28,30 @@ pub(super) struct Story<'a> {
     pub(super) group: &'a Tags,
     pub(super) passes_filters: bool,
     pub(super) active: Option<&'a ActiveAlert>,
+    /// The id of its alert, if that is firing. For an earlier time, the history decides this.
+    pub(super) firing: Option<Str>,
     pub(super) steps: Vec<Step>,
     /// The answer so far. For an alert that is on, `handlers` completes it.
     pub(super) verdict: Verdict,
 }
 
+/// What all series of one explanation have in common.
+#[derive(Clone, Copy)]
+pub(super) struct Sources<'a> {
+    pub(super) outline: &'a [NodeOutline],
+    /// The alerts of the task that are firing in its topics. Empty for a replay.
+    pub(super) published: &'a [&'a CurrentAlert],
+    /// The results of all queries, oldest first.
+    pub(super) rows: &'a [Rows],
+    pub(super) now: Time,
+}
+
 /// What the steps have found.
 #[derive(Default)]
 struct Facts<'a> {
-    /// The first filter that drops the series, and the first error, each as a clause.
+    /// The ids of the nodes whose filters drop the series.
+    dropping: Vec<usize>,
+    /// The filter that closes its last way to the alert, and the first error, each as a clause.
     filter: Option<String>,
     error: Option<String>,
     dropped: Option<&'a DroppedSeries>,
@@ -54,6 +70,7 @@ struct Walk<'a, 'b> {
     path: &'a AlertPath,
     state: &'a SeriesState,
     trace: &'b Trace,
+    sources: Sources<'a>,
     now: Time,
     /// False after a node whose results the copy could not compute.
     is_computed: bool,
@@ -68,14 +85,15 @@ pub(super) fn tell<'a>(
     path: &'a AlertPath,
     trace: &Trace,
     state: &'a SeriesState,
-    now: Time,
+    sources: Sources<'a>,
 ) -> Story<'a> {
     let mut walk = Walk {
         sample,
         path,
         state,
         trace,
-        now,
+        sources,
+        now: sources.now,
         is_computed: true,
         fields: Fields::empty(),
         steps: Vec::new(),
@@ -91,12 +109,14 @@ pub(super) fn tell<'a>(
     let verdict = walk.verdict();
     let Facts { group, filter, active, .. } = walk.facts;
     let group = group.unwrap_or(&sample.tags);
+    let firing = active.map(|active| &active.alert).filter(|alert| alert.level > Level::Ok);
     Story {
         sample,
         path,
         group,
         passes_filters: filter.is_none(),
         active,
+        firing: firing.map(|alert| alert.id.clone()),
         steps: walk.steps,
         verdict,
     }
@@ -119,10 +139,17 @@ pub fn closed_filter(paths: &[AlertPath], inspection: &TaskInspection) -> Option
             Cause::Filtered.because(format!(
                 "Not firing: no point has passed the filter in line {} since the task started: {}.",
                 line_of(filter, node),
-                text_of(filter)
+                words::condition(filter)
             ))
         })
     })
+}
+
+impl Story<'_> {
+    pub(super) fn into_explanation(self) -> SeriesExplanation {
+        let Self { sample, steps, verdict, .. } = self;
+        SeriesExplanation { tags: words::tags(&sample.tags), steps, verdict }
+    }
 }
 
 impl<'a, 'b> Walk<'a, 'b> {
@@ -213,7 +240,7 @@ impl<'a, 'b> Walk<'a, 'b> {
         let test = trace.test_of(&filter.lambda).filter(|_| filter.text != "TRUE");
         let Some(test) = test else { return };
         let line = line_of(filter, node);
-        let subject = format!("where {}", text_of(filter));
+        let subject = format!("where {}", words::condition(filter));
         // Another part of the same point may have passed.
         let passed = trace.output.as_ref().map(|output| output.time);
         if test.result == Some(true) || passed == Some(test.point.time) {
@@ -224,23 +251,16 @@ impl<'a, 'b> Walk<'a, 'b> {
         self.step(line, subject, &outcome);
         let mut later = self.path.before.iter().filter(|later| later.id > node.id);
         let earlier_points_count = passed.is_some() && later.any(|later| later.remembers);
-        let is_other_way = |other: &PathNode| {
-            let has_output = self.trace.of(other).is_some_and(|trace| trace.output.is_some());
-            other.id != node.id && other.kind == node.kind && has_output
-        };
-        let has_other_way = self.merging_node().is_some_and(|merging| merging.id > node.id)
-            && self.path.before.iter().any(is_other_way);
-        if test.result.is_some() && !earlier_points_count && !has_other_way {
+        if test.result.is_none() || earlier_points_count {
+            return;
+        }
+        self.facts.dropping.push(node.id);
+        if !self.has_other_way() {
             self.facts.filter = Some(format!(
                 "the filter in line {line} drops the point, because {} is {outcome}",
-                text_of(filter)
+                words::condition(filter)
             ));
         }
-    }
-
-    /// The node that joins the branches of the path, if it has several.
-    fn merging_node(&self) -> Option<&'a PathNode> {
-        self.path.before.iter().find(|node| ["join", "union"].contains(&node.kind))
     }
 
     fn error(&mut self, node: &PathNode) {
@@ -285,7 +305,7 @@ impl<'a, 'b> Walk<'a, 'b> {
         }
         let trace = self.trace_of(node);
         for (level, condition) in &options.conditions {
-            let subject = format!("{} {}", property(*level), text_of(condition));
+            let subject = format!("{} {}", property(*level), words::condition(condition));
             let line = line_of(condition, node);
             if let Some(test) = trace.and_then(|trace| trace.test_of(&condition.lambda)) {
                 let mut outcome = outcome(condition, test);
@@ -294,7 +314,7 @@ impl<'a, 'b> Walk<'a, 'b> {
                     outcome.push_str(", but all() needs that for every point");
                 }
                 self.step(line, subject, &outcome);
-                let clause = format!("{} is {outcome}", text_of(condition));
+                let clause = format!("{} is {outcome}", words::condition(condition));
                 self.facts.condition =
                     Some((test.result.map(|holds| holds && !is_only_some), clause));
             } else if self.facts.condition.is_none() {
@@ -341,7 +361,7 @@ impl<'a, 'b> Walk<'a, 'b> {
                 format!("stays {level} until {}", time(until)),
             ));
         } else if let Some((_, reset)) = options.resets.iter().find(|(of, _)| *of == level) {
-            let subject = format!("{}Reset {}", property(level), text_of(reset));
+            let subject = format!("{}Reset {}", property(level), words::condition(reset));
             self.step(line_of(reset, node), subject, format!("stays {level} until this is true"));
         }
     }
@@ -378,10 +398,6 @@ impl<'a, 'b> Walk<'a, 'b> {
 /// outside the script, so it gets the node's line.
 fn line_of(condition: &Condition, node: &PathNode) -> u32 {
     condition.lambda.expr.pos.line.max(node.line)
-}
-
-fn text_of(condition: &Condition) -> String {
-    condition.text.lines().map(str::trim).collect::<Vec<_>>().join(" ")
 }
 
 fn property(level: Level) -> &'static str {

@@ -64,21 +64,24 @@ impl Sample {
         points.last().map(AsRef::as_ref)
     }
 
+    /// True if a `from` with this source selects the measurement of the series.
+    pub(super) fn is_from(&self, source: &Filter) -> bool {
+        self.point().is_some_and(|Point { database, retention_policy, name, .. }| {
+            source.matches_pair(database, retention_policy)
+                && (source.measurement.is_empty() || source.measurement == *name)
+        })
+    }
+
     /// True if the path begins with the measurement or the query of this series.
     pub(super) fn reaches(&self, path: &AlertPath) -> bool {
         match &self.data {
             Data::Unknown(id) | Data::Rows(Rows { node: id, .. }) => {
                 path.before.iter().chain([&path.alert]).any(|node| node.id == *id)
             }
-            Data::Points(points) => {
-                let Point { database, retention_policy, name, .. } = &*points[0];
-                let selects = |source: &Filter| {
-                    source.matches_pair(database, retention_policy)
-                        && (source.measurement.is_empty() || source.measurement == *name)
-                };
+            Data::Points(_) => {
                 let mut sources =
                     path.before.iter().filter_map(|node| node.source.as_ref()).peekable();
-                sources.peek().is_none() || sources.any(selects)
+                sources.peek().is_none() || sources.any(|source| self.is_from(source))
             }
         }
     }

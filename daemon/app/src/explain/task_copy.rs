@@ -10,10 +10,11 @@ use std::time::Instant;
 use alert::HandlerSpec;
 use engine::{Budget, Inhibitors, NodeTrace, PathNode, Plan, Settings, Task, World, tags_agree};
 use host::system::clock;
-use model::{Duration, Point, Time};
+use model::{Duration, Point, Str, Tags, Time};
 use parking_lot::Mutex;
 use rules::inspect::series_state::{SeriesRequest, SeriesState, read_state};
 use runtime::runner::sideload::WithoutReload;
+use tokio::sync::Semaphore;
 
 use super::Inquiry;
 use super::sample::{Data, Rows, Sample, Samples, shared_tags};
@@ -24,6 +25,9 @@ const BUDGET_BYTES: usize = 32 << 20;
 
 /// The least time whose points are read for a node that remembers earlier ones.
 const MIN_LOOKBACK: Duration = Duration::from_secs(900);
+
+/// Allows one replay at a time, because each holds its data and keeps a core busy.
+pub(super) static REPLAYS: Semaphore = Semaphore::const_new(1);
 
 pub(super) struct TaskCopy {
     plan: Plan,
@@ -41,10 +45,17 @@ pub(super) struct Trace {
     has_past: bool,
 }
 
+/// A world that can look at a copy each time that it has handled data or a timer.
+pub(super) trait Watcher: World {
+    fn note_step(&self, _task: &Task, _now: Time) {}
+}
+
 /// A world without topics.
 struct EmptyWorld;
 
 impl World for EmptyWorld {}
+
+impl Watcher for EmptyWorld {}
 
 impl Trace {
     pub(super) fn of(&self, node: &PathNode) -> Option<&NodeTrace> {
@@ -62,19 +73,34 @@ impl Trace {
 
 impl TaskCopy {
     pub(super) fn new(inquiry: &Inquiry<'_>) -> Result<Self, String> {
+        Self::with(inquiry, None, inquiry.patience())
+    }
+
+    /// A copy whose `query` nodes make no requests when time passes.
+    pub(super) fn for_replay(
+        inquiry: &Inquiry<'_>,
+        patience: std::time::Duration,
+    ) -> Result<Self, String> {
+        Self::with(inquiry, Some("explain".into()), patience)
+    }
+
+    fn with(
+        inquiry: &Inquiry<'_>,
+        replay: Option<Str>,
+        patience: std::time::Duration,
+    ) -> Result<Self, String> {
         let settings = Settings {
             // The copy gets its points in order.
             lateness: Duration(0),
             has_run: false,
-            // In a replay, `query` nodes make no requests.
-            replay: inquiry.at.map(|_| "explain".into()),
+            replay,
             inhibitors: Inhibitors::default(),
             sideloads: Arc::new(WithoutReload(inquiry.app.sideloads.clone())),
             budget: Budget::new(BUDGET_BYTES),
             ..inquiry.settings.clone()
         };
         let unused = Task::start(&inquiry.plan, &settings)?.into();
-        let deadline = Instant::now() + inquiry.patience();
+        let deadline = Instant::now() + patience;
         Ok(Self { plan: inquiry.plan.clone(), settings, unused, deadline })
     }
 
@@ -89,7 +115,7 @@ impl TaskCopy {
     }
 
     pub(super) fn trace_latest(&self, sample: &Sample, samples: &Samples) -> Trace {
-        let Some(mut task) = self.start(sample) else { return Trace::default() };
+        let Some(mut task) = self.start(&sample.tags) else { return Trace::default() };
         let now = clock::now();
         match &sample.data {
             Data::Unknown(_) => {}
@@ -113,7 +139,7 @@ impl TaskCopy {
     /// Plays each point at its own time. Returns `None` if that takes too long.
     pub(super) fn trace_past(&self, sample: &Sample, points: &[Arc<Point>]) -> Option<Trace> {
         let end = points.last()?.time;
-        let task = self.play(sample, points, &[], end)?;
+        let task = self.play(&sample.tags, points, &[], end, &EmptyWorld)?;
         Some(Trace { nodes: finish(task, end), has_past: true })
     }
 
@@ -125,10 +151,7 @@ impl TaskCopy {
         rows: &[Rows],
         end: Time,
     ) -> Result<(Trace, SeriesState), &'static str> {
-        let task = self.play(sample, points, rows, end).ok_or(TOO_SLOW)?;
-        if task.is_waiting() || !self.plan.agents().is_empty() {
-            return Err("the task calls another program, and an explanation sends nothing");
-        }
+        let task = self.watch(&sample.tags, points, rows, end, &EmptyWorld)?;
         let request = SeriesRequest { series: vec![sample.tags.clone()], ..<_>::default() };
         let mut state = read_state(&task, &request, end);
         for rows in rows {
@@ -137,43 +160,69 @@ impl TaskCopy {
         Ok((Trace { nodes: task.into_trace(), has_past: true }, state))
     }
 
-    fn play(
+    /// Plays points or rows until `end`, and returns the task in its last state.
+    pub(super) fn watch(
         &self,
-        sample: &Sample,
+        series: &Tags,
         points: &[Arc<Point>],
         rows: &[Rows],
         end: Time,
+        watcher: &impl Watcher,
+    ) -> Result<Task, &'static str> {
+        let task = self.play(series, points, rows, end, watcher).ok_or(TOO_SLOW)?;
+        if task.is_waiting() || !self.plan.agents().is_empty() {
+            return Err("the task calls another program, and an explanation sends nothing");
+        }
+        Ok(task)
+    }
+
+    fn play(
+        &self,
+        series: &Tags,
+        points: &[Arc<Point>],
+        rows: &[Rows],
+        end: Time,
+        watcher: &impl Watcher,
     ) -> Option<Task> {
-        let mut task = self.start(sample)?;
+        let mut task = self.start(series)?;
         let mut now =
             points.first().map(|point| point.time).or(rows.first().map(|rows| rows.at))?;
         for point in points {
-            now = self.advance(&mut task, now, point.time)?;
-            task.handle_points(now, slice::from_ref(point), &EmptyWorld);
+            now = self.advance(&mut task, now, point.time, watcher)?;
+            task.handle_points(now, slice::from_ref(point), watcher);
+            watcher.note_step(&task, now);
         }
-        let shared = shared_tags(&self.plan, &sample.tags);
+        let shared = shared_tags(&self.plan, series);
         for rows in rows.iter().filter(|rows| tags_agree(rows.batch.group.tags(), &shared)) {
-            now = self.advance(&mut task, now, rows.at)?;
-            task.handle_batch(now, rows.query, &rows.batch, &EmptyWorld);
+            now = self.advance(&mut task, now, rows.at, watcher)?;
+            task.handle_batch(now, rows.query, &rows.batch, watcher);
+            watcher.note_step(&task, now);
         }
-        self.advance(&mut task, now, end)?;
+        self.advance(&mut task, now, end, watcher)?;
         Some(task)
     }
 
     /// Fires the timers up to `end`, and returns that time, or `None` after the deadline.
-    fn advance(&self, task: &mut Task, mut now: Time, end: Time) -> Option<Time> {
+    fn advance(
+        &self,
+        task: &mut Task,
+        mut now: Time,
+        end: Time,
+        watcher: &impl Watcher,
+    ) -> Option<Time> {
         while Instant::now() < self.deadline {
             while task.poll_effect().is_some() {}
             let Some(due) = task.poll_timeout().filter(|due| *due <= end) else { return Some(end) };
             now = now.max(due);
-            task.handle_timeout(now, &EmptyWorld);
+            task.handle_timeout(now, watcher);
+            watcher.note_step(task, now);
         }
         None
     }
 
-    fn start(&self, sample: &Sample) -> Option<Task> {
+    fn start(&self, series: &Tags) -> Option<Task> {
         let mut task = Task::start(&self.plan, &self.settings).ok()?;
-        task.start_trace(sample.tags.clone());
+        task.start_trace(series.clone());
         Some(task)
     }
 }

@@ -4,8 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use alert::head;
 use client::explain::{Cause, Verdict};
+use engine::{AlertPath, Condition};
 use model::{Duration, Fields, Str, Tags, Time, Value};
 use rules::inspect::findings::suggest;
+use serde_json::Value as Json;
 
 /// Maximum number of fields in a list.
 const MAX_FIELDS: usize = 4;
@@ -71,9 +73,42 @@ pub(super) fn tags(tags: &Tags) -> String {
 }
 
 pub(super) fn fields(fields: &Fields) -> String {
-    let shown = fields.iter().take(MAX_FIELDS).map(|(name, value)| field(name, value));
-    let rest = (fields.len() > MAX_FIELDS).then(|| "…".to_owned());
-    shown.chain(rest).collect::<Vec<_>>().join(", ")
+    first_few(fields.iter().map(|(name, value)| field(name, value)))
+}
+
+/// Like [`fields`], for those of a record in the history.
+pub(super) fn recorded_fields<'a>(fields: impl Iterator<Item = (&'a Str, &'a Json)>) -> String {
+    first_few(fields.map(|(name, value)| match value {
+        Json::String(text) => field(name, &Value::Str(text.as_str().into())),
+        Json::Number(number) if number.is_f64() => {
+            field(name, &Value::Float(number.as_f64().unwrap_or_default()))
+        }
+        other => format!("{name}={other}"),
+    }))
+}
+
+fn first_few(mut all: impl Iterator<Item = String>) -> String {
+    let mut shown: Vec<_> = all.by_ref().take(MAX_FIELDS).collect();
+    shown.extend(all.next().map(|_| "…".to_owned()));
+    shown.join(", ")
+}
+
+/// True if a condition of the alert refers to this field.
+pub(super) fn is_read(path: &AlertPath, field: &Str) -> bool {
+    let mut conditions = path.options.conditions.iter();
+    conditions.any(|(_, condition)| condition.references().any(|name| name == field))
+}
+
+/// A condition in one line.
+pub(super) fn condition(condition: &Condition) -> String {
+    condition.text.lines().map(str::trim).collect::<Vec<_>>().join(" ")
+}
+
+/// ` by ann ("new disks")`, without the parts that are empty.
+pub(super) fn signature(author: &str, comment: &str) -> String {
+    let by = (!author.is_empty()).then(|| format!(" by {}", head(&author.into(), MAX_VALUE)));
+    let why = (!comment.is_empty()).then(|| format!(" ({:?})", head(&comment.into(), MAX_VALUE)));
+    by.into_iter().chain(why).collect()
 }
 
 /// Numbers are not rounded, because their last digit may decide a comparison.

@@ -12,12 +12,15 @@ use crate::{dates, terminal};
 
 pub(crate) const COMMAND: Command = Command {
     name: "explain",
-    arguments: "<task ID>",
+    arguments: "<task ID or alert ID>",
     about: "Says why a task did or did not send an alert.\n\
             It follows a series through the rule and the handlers, and changes nothing:\n\
-            kapacitor explain cpu-high -tag host=db1",
+            kapacitor explain cpu-high -tag host=db1\n\
+            With the ID of an alert, it says why you were paged, also after the recovery:\n\
+            kapacitor explain cpu-high/db1",
     flags: &[
         Flag::value("tag", "NAME=VALUE", "a tag of the series; may be repeated"),
+        Flag::value("alert", "ID", "an alert of the task, if other tasks use its ID, too"),
         Flag::value("at", "TIME", "replay an earlier time: 3h (ago), 03:10 or '2026-01-31 03:10'"),
         Flag::value(
             "wait",
@@ -36,13 +39,14 @@ const DEFAULT_WAIT: &str = "20s";
 const SUBJECT_CHARS: usize = 44;
 
 async fn run(call: Call) -> CommandResult {
-    let [id] = call.exactly("Must specify one task ID, and the series as -tag NAME=VALUE")?;
+    let [id] = call.exactly("Must specify one alert ID, or one task ID with -tag NAME=VALUE")?;
     let wait = call.value("wait").or((!call.is_json()).then_some(DEFAULT_WAIT));
     let wait = wait.filter(|wait| !["0", "0s"].contains(wait));
     wait.map(dates::duration).transpose()?;
     let tags = call.line.flags.iter().filter(|(name, _)| *name == "tag");
     let mut query: Vec<_> = tags.map(|(name, value)| (*name, value.as_str())).collect();
     query.push(("task", id));
+    query.extend(call.value("alert").map(|alert| ("alert", alert)));
     let at = call.value("at").map(|at| dates::earlier(at, dates::now(), &call.environment.zone));
     let at = at.transpose()?.map(|at| at.to_string());
     if let Some(at) = &at {

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use app::explain::{ExplainError, explain};
+use app::explain::{ExplainError, Question, explain};
 use host::system::clock;
 use model::{Tags, Time};
 
@@ -13,20 +13,36 @@ use super::response::{ApiError, ApiResult, ok};
 
 const MAX_WAIT: Duration = Duration::from_secs(90);
 
-/// `GET /explain?task=cpu-high&tag=host=db1&wait=20s`, or with `at=3h`
+/// `GET /explain?task=cpu-high&tag=host=db1&wait=20s`, or with `alert=ID` or `at=3h`
 pub(super) async fn get(app: AppState, params: Params) -> ApiResult {
     let names = params.pairs().map(|(name, _)| name).filter(|name| !["u", "p"].contains(name));
-    if let Some(error) = model::unknown_key(names, &["task", "tag", "wait", "at"]) {
+    if let Some(error) = model::unknown_key(names, &["task", "alert", "tag", "wait", "at"]) {
         return Err(ApiError::bad(error));
     }
     let tags = params.pairs().filter(|(name, _)| *name == "tag").map(|(_, tag)| tag);
-    let selected = parse_tags(tags)?;
-    let wait = parse_wait(params.get("wait"))?;
-    let at = parse_at(params.get("at"))?;
-    Ok(ok(&explain(&app, params.get("task"), selected, wait, at).await?))
+    Ok(ok(&explain(&app, parse_question(&params, tags, params.get("at"))?).await?))
 }
 
-pub(crate) fn parse_tags<'a>(terms: impl Iterator<Item = &'a str>) -> ApiResult<Tags> {
+/// Reads `task`, `alert` and `wait`. The page has its own syntax for tags and times.
+pub(crate) fn parse_question<'a>(
+    params: &Params,
+    tags: impl Iterator<Item = &'a str>,
+    at: &str,
+) -> ApiResult<Question> {
+    let question = Question {
+        task: params.get("task").to_owned(),
+        alert: params.get("alert").to_owned(),
+        selected: parse_tags(tags)?,
+        wait: parse_wait(params.get("wait"))?,
+        at: parse_at(at)?,
+    };
+    if !question.alert.is_empty() && !question.selected.is_empty() {
+        return Err(ApiError::bad("give an alert or the tags of a series, not both"));
+    }
+    Ok(question)
+}
+
+fn parse_tags<'a>(terms: impl Iterator<Item = &'a str>) -> ApiResult<Tags> {
     let mut tags = Tags::empty();
     for term in terms {
         let pair = term
@@ -44,14 +60,14 @@ pub(crate) fn parse_tags<'a>(terms: impl Iterator<Item = &'a str>) -> ApiResult<
     Ok(tags)
 }
 
-pub(crate) fn parse_wait(text: &str) -> ApiResult<Duration> {
+fn parse_wait(text: &str) -> ApiResult<Duration> {
     let wait = model::Duration::parse_go(if text.is_empty() { "0s" } else { text });
     let wait = wait.filter(|wait| wait.0 >= 0).map(model::Duration::to_std);
     let invalid = || ApiError::bad(format!("invalid wait {text:?}: expected 0s to {MAX_WAIT:?}"));
     wait.filter(|wait| *wait <= MAX_WAIT).ok_or_else(invalid)
 }
 
-fn parse_at(text: &str) -> ApiResult<Option<Time>> {
+pub(crate) fn parse_at(text: &str) -> ApiResult<Option<Time>> {
     let now = clock::now();
     match parse_time(text, now) {
         _ if text.is_empty() => Ok(None),
@@ -66,7 +82,9 @@ fn parse_at(text: &str) -> ApiResult<Option<Time>> {
 impl From<ExplainError> for ApiError {
     fn from(error: ExplainError) -> Self {
         match error {
-            ExplainError::UnknownTask { .. } => Self::missing(error),
+            ExplainError::UnknownTask { .. } | ExplainError::UnknownAlert(_) => {
+                Self::missing(error)
+            }
             ExplainError::Replay(_) => Self::bad(error),
             ExplainError::NoHistory => Self::unavailable(error),
             ExplainError::Task(error) => error.into(),

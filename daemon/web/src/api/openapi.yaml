@@ -114,7 +114,15 @@ paths:
       summary: Say why a task did or did not send an alert
       x-permission: api
       parameters:
-        - {name: task, in: query, required: true, schema: {type: string}, example: cpu-high}
+        - name: task
+          in: query
+          description: The ID of a task, or else of an alert. It is needed unless there is `alert`.
+          schema: {type: string}
+          example: cpu-high
+        - name: alert
+          in: query
+          description: The ID of an alert, in place of `tag`. It may have ended.
+          schema: {type: string}
         - name: tag
           in: query
           description: Each is NAME=VALUE.

@@ -1,13 +1,14 @@
-//! The card on a task's page that answers "why did it not fire?" for a series.
+//! The card on a task's page that answers "why did it fire, or not?" for a series or an alert.
 
 use app::App;
 use app::explain::explain;
 use client::explain::{Cause, Explanation, Verdict, split_times};
 use maud::{Markup, html};
+use model::Time;
 
 use super::layout::card;
 use super::text::{LINE, PARAGRAPH, address, cut, moment};
-use crate::api::explain::{parse_tags, parse_wait};
+use crate::api::explain::{parse_at, parse_question};
 use crate::api::request::Params;
 use crate::api::response::ApiResult;
 
@@ -15,33 +16,67 @@ use crate::api::response::ApiResult;
 /// the time limit in `page.js`.
 const WAIT: &str = "12s";
 
+/// How a field of the type `datetime-local` holds a time.
+const FIELD_FORMAT: &str = "%Y-%m-%dT%H:%M:%S";
+
 /// The form, and the answer if there is one.
-pub(super) fn explanation_card(params: &Params, answer: &Markup) -> Markup {
+pub(super) fn explanation_card(task: &str, params: &Params, answer: &Markup) -> Markup {
+    let at = parse_at(&asked_time(params)).ok().flatten();
+    let at = at.map(|at| at.to_timestamp().strftime(FIELD_FORMAT).to_string());
     let content = html! {
+        (answer)
         form #explain action="explain" {
-            input type="hidden" name="id" value=(params.get("id"));
+            input type="hidden" name="task" value=(task);
             label {
                 span .label { "Tags of a series" }
                 input name="tags" value=(cut(params.get("tags"), PARAGRAPH)) placeholder="host=db1, path=/"
                     autocapitalize="off" autocomplete="off";
             }
+            label {
+                span .label { "Or the ID of an alert" }
+                input name="alert" value=(cut(params.get("alert"), PARAGRAPH))
+                    autocapitalize="off" autocomplete="off";
+            }
+            label {
+                span .label { "An earlier time (optional)" noscript { ", in UTC" } }
+                input type="datetime-local" step="1" name="at" value=[at];
+            }
             p { button .button { "Explain" } }
         }
-        (answer)
     };
     card("Why did it fire, or not?", &content)
 }
 
 /// Only for callers with the permission `api`.
-pub(super) async fn answer(app: &App, params: &Params) -> Markup {
-    let Explanation { verdict, series, notes, waits_for, .. } = match ask(app, params).await {
+pub(super) async fn ask(app: &App, params: &Params) -> ApiResult<Explanation> {
+    let tags = params.get("tags").split(',').map(str::trim).filter(|term| !term.is_empty());
+    Ok(explain(app, parse_question(params, tags, &asked_time(params))?).await?)
+}
+
+/// Without `page.js`, the form sends a time that has no zone, and perhaps no seconds.
+fn asked_time(params: &Params) -> String {
+    let text = params.get("at");
+    let with_zone = [format!("{text}Z"), format!("{text}:00Z")];
+    let found = with_zone.into_iter().find(|time| time.parse::<Time>().is_ok());
+    found.unwrap_or_else(|| text.to_owned())
+}
+
+pub(super) fn answer(params: &Params, result: &ApiResult<Explanation>) -> Markup {
+    let Explanation { task, verdict, series, notes, waits_for } = match result {
         Ok(explanation) => explanation,
-        Err(error) => return html! { p .notice .critical .sentence { (cut(&error.text, LINE)) } },
+        Err(error) => {
+            return html! { p #explanation .notice .critical .sentence { (cut(&error.text, LINE)) } };
+        }
     };
-    let longer = [("id", params.get("id")), ("tags", params.get("tags")), ("wait", WAIT)];
+    let longer = [
+        ("task", &**task),
+        ("tags", params.get("tags")),
+        ("alert", params.get("alert")),
+        ("wait", WAIT),
+    ];
     html! {
         div #explanation {
-            @if series.is_empty() { (notice(&verdict)) }
+            @if series.is_empty() { (notice(verdict)) }
             @for series in series.iter().rev() {
                 h3 { (cut(&series.tags, LINE)) }
                 (notice(&series.verdict))
@@ -52,19 +87,12 @@ pub(super) async fn answer(app: &App, params: &Params) -> Markup {
                     }
                 }
             }
-            @for note in &notes { p .meta { (with_times(note)) } }
+            @for note in notes { p .meta { (with_times(note)) } }
             @if let Some(missing) = waits_for {
                 p { a href=(address("explain", longer)) { "Wait for " (missing) } }
             }
         }
     }
-}
-
-async fn ask(app: &App, params: &Params) -> ApiResult<Explanation> {
-    let terms = params.get("tags").split(',').map(str::trim).filter(|term| !term.is_empty());
-    let selected = parse_tags(terms)?;
-    let wait = parse_wait(params.get("wait"))?;
-    Ok(explain(app, params.get("id"), selected, wait, None).await?)
 }
 
 fn notice(Verdict { cause, answer }: &Verdict) -> Markup {

@@ -78,7 +78,8 @@ function currentAddress() {
 function schedule(delay) {
   clearTimeout(timer);
   // A refresh would discard the results of a preview, or the response to a form, which has no footer.
-  if (!document.getElementById("draft") && document.querySelector("footer")) timer = setTimeout(refresh, delay);
+  // It would also repeat the replay of an explanation.
+  if (!document.querySelector("#draft, #explanation") && document.querySelector("footer")) timer = setTimeout(refresh, delay);
 }
 
 async function refresh() {
@@ -146,6 +147,15 @@ document.addEventListener("input", ({ target: { form } }) => {
   const query = new URLSearchParams([...new FormData(form)].filter(([, value]) => value)).toString();
   history.replaceState(null, "", location.pathname + (query && `?${query}`));
   schedule(TYPING_DELAY);
+});
+// The form of an explanation shows its time in the reader's zone, and sends it in UTC.
+const askedTime = document.querySelector("#explain [name=at]");
+if (askedTime?.defaultValue) {
+  const time = new Date(`${askedTime.defaultValue}Z`);
+  askedTime.value = new Date(time - time.getTimezoneOffset() * 60000).toISOString().slice(0, 19);
+}
+askedTime?.form.addEventListener("formdata", ({ formData }) => {
+  if (askedTime.value) formData.set("at", new Date(askedTime.value).toISOString());
 });
 document.addEventListener("visibilitychange", () => schedule(0));
 document.addEventListener("formdata", ({ target, formData }) => {

@@ -19,7 +19,7 @@ use rules::inspect::alerts::LiveAlerts;
 use rules::inspect::overview::InspectionRequest;
 use serde_json::Value as Json;
 
-use super::explanation::{answer, explanation_card};
+use super::explanation::{answer, ask, explanation_card};
 use super::filter::AlertFilter;
 use super::layout::{self, Tab, card};
 use super::rows::alert_row;
@@ -52,26 +52,33 @@ static TOKENS: LazyLock<Regex> = LazyLock::new(|| {
 });
 
 pub(super) async fn show(app: AppState, caller: Extension<Caller>, params: Params) -> PageResult {
-    render(app, &caller, &params, None).await
+    render(app, &caller, params.get("id"), &params, None).await
 }
 
-/// `/ui/explain?id=…&tags=…`: the same page, with an explanation at the top.
+/// `/ui/explain?task=…`, with `tags` or `alert`, and `at`: the same page, with an explanation at the top.
 pub(super) async fn explain(
     app: AppState,
     caller: Extension<Caller>,
     params: Params,
 ) -> PageResult {
-    let answer = answer(&app, &params).await;
-    render(app, &caller, &params, Some(answer)).await
+    let result = ask(&app, &params).await;
+    let id = result.as_ref().map_or(params.get("task"), |explanation| &explanation.task);
+    let answer = answer(&params, &result);
+    // The alerts of a deleted task stay in the history.
+    if app.tasks.task(id).is_none() && (result.is_ok() || id.is_empty()) {
+        let content = html! { h1 { "Explanation" } (explanation_card(id, &params, &answer)) };
+        return layout::page(&app, Tab::Tasks, "Explanation", content).await;
+    }
+    render(app, &caller, id, &params, Some(answer)).await
 }
 
 async fn render(
     app: AppState,
     caller: &Caller,
+    id: &str,
     params: &Params,
     answer: Option<Markup>,
 ) -> PageResult {
-    let id = params.get("id");
     let (task, _) = app.tasks.task(id).ok_or_else(|| ApiError::missing("no such task"))?;
     let inspection =
         inspect_task(&app, InspectionRequest { task: id.to_owned(), alert: None, memory: true })
@@ -126,12 +133,12 @@ async fn render(
         @if let Some(unmatched) = &unmatched {
             p #unmatched .notice .warning { (cut(unmatched, PARAGRAPH)) }
         }
-        @if let Some(answer) = &answer { (explanation_card(params, answer)) }
+        @if let Some(answer) = &answer { (explanation_card(id, params, answer)) }
         div #columns .columns .graph-first {
             div { @if !nodes.is_empty() { (card("Nodes", &graph(nodes))) } }
             div {
                 (pending_alerts(&pending, &alerts))
-                @if answer.is_none() { (explanation_card(params, &html! {})) }
+                @if answer.is_none() { (explanation_card(id, params, &html! {})) }
                 @if let Some(event_time) = &inspection.event_time { (event_time_card(event_time)) }
                 @if let Some((time, text, node)) = latest {
                     section #last-error .card .padded {

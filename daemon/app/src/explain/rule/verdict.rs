@@ -6,15 +6,13 @@ use engine::{ActiveAlert, DropReason, GroupState, SeriesKey};
 use model::Duration;
 
 use super::Walk;
+use crate::explain::reasons::OLD;
 use crate::explain::words::{self, age, count, length, sentence, time};
 
 /// The longest time that a point is under way. If it is repeated later, that is not a retry: the
 /// clock of its writer stands still. If InfluxDB has it and the task still lacks it, the task has
 /// missed it.
 const IN_TRANSIT: Duration = Duration::from_secs(60);
-
-/// The age of a series' last point is worth a mention after this time.
-const OLD: Duration = Duration::from_secs(300);
 
 fn not_firing(cause: Cause, why: &str) -> Verdict {
     let yet = matches!(cause, Cause::NotJudged | Cause::WindowNotFull | Cause::Pending);
@@ -25,7 +23,7 @@ impl Walk<'_, '_> {
     pub(super) fn verdict(&self) -> Verdict {
         let facts = &self.facts;
         if let Some(active) = facts.active.filter(|active| active.alert.level > Level::Ok) {
-            return self.outage(active).unwrap_or_else(|| on(active));
+            return self.outage(active).unwrap_or_else(|| on(active, &self.since(active)));
         }
         let filtered = facts.filter.as_ref().map(|why| not_firing(Cause::Filtered, why));
         filtered
@@ -44,6 +42,24 @@ impl Walk<'_, '_> {
         let is_outage = self.path.options.deadman.is_some() && alert.id.starts_with("InfluxDB:");
         let why = "the deadman is on hold while InfluxDB is unavailable, and has reported that";
         is_outage.then(|| not_firing(Cause::NotJudged, why))
+    }
+
+    /// `CRITICAL since 09:14:10`. A task knows when an alert began, but only its topics know when
+    /// it reached its level.
+    fn since(&self, ActiveAlert { alert, .. }: &ActiveAlert) -> String {
+        let level = alert.level;
+        let began = time(alert.since);
+        let mut published = self.sources.published.iter();
+        let own = published.find(|other| other.key() == alert.key() && other.level == level);
+        match own.map(|own| time(own.level_since)) {
+            Some(reached) if reached > began => {
+                format!("{level} since {reached}, in an incident that began at {began}")
+            }
+            None if self.path.options.conditions.len() > 1 => {
+                format!("{level}, in an incident that began at {began}")
+            }
+            _ => format!("{level} since {began}"),
+        }
     }
 
     /// A dropped point is the cause unless a newer one has come since.
@@ -142,6 +158,9 @@ impl Walk<'_, '_> {
         if self.facts.is_judged {
             return None;
         }
+        if let Some(why) = self.join_of_different_times() {
+            return Some(not_firing(Cause::Error, &why));
+        }
         let waiting = self.merging_node().or(self.path.before.iter().find(|node| node.remembers));
         let why = match (self.facts.holder, waiting) {
             (Some((_, GroupState::Query { last: None, next: Some(next) })), _) => {
@@ -213,11 +232,10 @@ impl Walk<'_, '_> {
 const LATE_ROWS: &str = "the task did not get these rows when it ran the query. If points reach InfluxDB late, add .offset()";
 
 /// The first sentence about an alert that is on.
-fn on(active: &ActiveAlert) -> Verdict {
+fn on(active: &ActiveAlert, since: &str) -> Verdict {
     let level = active.alert.level;
     let silence = active.no_data_since.map(|since| format!(", without data since {}", time(since)));
-    let state =
-        format!("{level} since {}{}", time(active.alert.since), silence.unwrap_or_default());
+    let state = format!("{since}{}", silence.unwrap_or_default());
     match active.kept_until {
         _ if !active.is_published && active.is_inhibited => {
             Cause::Inhibited.because(format!("{state}."))

@@ -1,0 +1,234 @@
+//! Gathers the evidence that [`super::reasons`] decides on: the history, silences,
+//! acknowledgements, and a replay of the hour before.
+
+use std::ops::Range;
+use std::slice;
+
+use client::explain::Cause;
+use engine::AlertPath;
+use host::system::clock;
+use member::Member;
+use model::{Duration, Str, Tags, Time};
+use notify::{AlertRecord, HistoryQuery};
+use runtime::definition::{TaskDefinition, TaskKind};
+use tokio::task::block_in_place;
+use tokio::time::timeout;
+
+use super::course::{Course, Recorder};
+use super::incident::{self, Incident};
+use super::reasons::{self, Edit, EditKind, Evidence, OLD, Reason};
+use super::rule::Story;
+use super::sample::shared_tags;
+use super::task_copy::{REPLAYS, TaskCopy};
+use super::{ExplainResult, Inquiry, points, queries, words};
+use crate::App;
+
+/// How far back a course goes, unless `.for()` is long.
+const SPAN: Duration = Duration::from_secs(3_600);
+
+/// A course covers at least this many times the length of `.for()`.
+const DELAYS_PER_SPAN: i64 = 4;
+
+/// How far a course goes beyond the rise of a level that has lasted.
+const AFTER_RISE: Duration = Duration::from_secs(900);
+
+/// The least time that a look back may take.
+const PATIENCE: std::time::Duration = std::time::Duration::from_secs(10);
+
+const NOT_STORED: &str = "its points are not available from InfluxDB";
+
+/// The course of a series around an incident, or why it is not known.
+pub(super) struct Past<'a> {
+    /// The alert node, if it is known.
+    path: Option<&'a AlertPath>,
+    course: Result<Course, String>,
+}
+
+impl Past<'_> {
+    pub(super) fn unknown(why: &str) -> Self {
+        Self { path: None, course: Err(why.to_owned()) }
+    }
+
+    /// The recorded values that the conditions read, or else the first ones.
+    pub(super) fn values(&self, record: &AlertRecord) -> String {
+        let is_read = |name: &Str| self.path.is_none_or(|path| words::is_read(path, name));
+        words::recorded_fields(record.fields.iter().filter(|(name, _)| is_read(name)))
+    }
+}
+
+/// Adds what the past says to the verdict on a series. `is_stored` is false if InfluxDB has just
+/// failed to deliver its latest data, and is not worth another try.
+pub(super) async fn extend(
+    inquiry: &Inquiry<'_>,
+    story: &mut Story<'_>,
+    is_stored: bool,
+) -> ExplainResult<()> {
+    let Some(id) = &story.firing else {
+        if is_stored && story.path.options.deadman.is_none() {
+            why_not_firing(inquiry, story).await;
+        }
+        return Ok(());
+    };
+
+    let changes = incident::changes(inquiry.app, &inquiry.task.id, id).await?;
+    let is_meant = |incident: &Incident| inquiry.at.is_some() || incident.recovery().is_none();
+    let why = if let Some(incident) = Incident::find(changes, inquiry.at).filter(is_meant) {
+        let past = if is_stored {
+            around(inquiry, slice::from_ref(story.path), &story.sample.tags, &incident).await
+        } else {
+            Past { path: Some(story.path), ..Past::unknown(NOT_STORED) }
+        };
+        why_paged(inquiry.app, Some(&inquiry.task), &incident, &past).await?
+    } else {
+        Reason::Unknown("", "the history does not have its beginning".to_owned()).to_string()
+    };
+    story.verdict.answer = format!("{} {why}", story.verdict.answer);
+    Ok(())
+}
+
+/// Replays a series around the rise of an incident. `paths` are those that may have raised it.
+pub(super) async fn around<'a>(
+    inquiry: &Inquiry<'_>,
+    paths: &'a [AlertPath],
+    series: &'a Tags,
+    incident: &Incident,
+) -> Past<'a> {
+    // The rows of a query may be much older than the query.
+    let time_of = |change: &AlertRecord| match inquiry.task.kind {
+        TaskKind::Stream => change.time,
+        TaskKind::Batch => change.raised,
+    };
+    let rise = time_of(incident.rise());
+    let next = incident.next_change().map(time_of).filter(|next| next.since(rise) <= SPAN);
+    // The result of a window comes with the first point after it.
+    let end = next.map_or(rise.plus(AFTER_RISE), |next| next.plus(Duration::from_secs(60)));
+    let times = rise.minus(span(paths))..end.min(clock::now()).max(rise);
+    replay(inquiry, paths, series, Some(&incident.rise().id), times).await
+}
+
+/// The sentences that say why an incident has reached someone.
+pub(super) async fn why_paged(
+    app: &App,
+    task: Option<&TaskDefinition>,
+    incident: &Incident,
+    past: &Past<'_>,
+) -> ExplainResult<String> {
+    let rise = incident.rise();
+    let id = rise.id.clone();
+    let look = move |member: &Member| {
+        let acknowledgements = Vec::from_iter(member.acknowledgements().get(&id).cloned());
+        (member.silences().cloned().collect::<Vec<_>>(), acknowledgements)
+    };
+    let (mut silences, acknowledgements) = app.member.look(look).await?;
+    silences.retain(|silence| {
+        HistoryQuery { selector: silence.selector.clone(), ..HistoryQuery::default() }.matches(rise)
+    });
+
+    let evidence = Evidence {
+        incident,
+        values: &past.values(rise),
+        silences: &silences,
+        acknowledgements: &acknowledgements,
+        edit: task.map(last_edit),
+        course: past.course.as_ref().map_err(String::as_str),
+        now: clock::now(),
+    };
+    let sentences: Vec<_> = reasons::why_paged(&evidence).iter().map(Reason::to_string).collect();
+    Ok(sentences.join(" "))
+}
+
+fn last_edit(task: &TaskDefinition) -> Edit<'_> {
+    let kind = if !task.has_run || task.modified == task.created {
+        EditKind::FirstStart
+    } else if task.last_enabled == Some(task.modified) {
+        EditKind::Restart
+    } else {
+        EditKind::Change
+    };
+    Edit { kind, at: task.modified, author: &task.modified_by }
+}
+
+/// Looks for a series that has stopped, and for a timer that keeps being reset.
+async fn why_not_firing(inquiry: &Inquiry<'_>, story: &mut Story<'_>) {
+    use Cause::{NotJudged, Pending, WindowNotFull, WithinLimit};
+    let Story { sample, path, .. } = *story;
+    let cause = story.verdict.cause;
+    let now = inquiry.at.unwrap_or_else(clock::now);
+    let paths = slice::from_ref(path);
+
+    if let Some(point) = sample.point()
+        && now.since(point.time) > OLD
+        && matches!(cause, WithinLimit | NotJudged | WindowNotFull | Pending)
+    {
+        let read = points::between(inquiry, &point.tags, point.time.minus(SPAN), point.time);
+        let points = timeout(PATIENCE, read).await.ok().and_then(Result::ok).unwrap_or_default();
+        let own =
+            points.iter().filter(|other| other.name == point.name && other.tags == point.tags);
+        let times: Vec<_> = own.map(|other| other.time).collect();
+        if let Some(verdict) = reasons::stopped(&times, now) {
+            story.verdict = verdict;
+            return;
+        }
+    }
+
+    // Repeating an hour of queries is too costly for a series that looks healthy.
+    let is_suspect = cause == Pending || (cause == WithinLimit && sample.point().is_some());
+    if path.options.delay.is_none() || !is_suspect {
+        return;
+    }
+    let past = replay(inquiry, paths, &sample.tags, None, now.minus(span(paths))..now).await;
+    let sentence = match &past.course {
+        Ok(course) => reasons::keeps_resetting(course, now).map(|reason| reason.to_string()),
+        Err(why) => Some(format!("Whether .for() was reset earlier is not known: {why}.")),
+    };
+    if let Some(sentence) = sentence {
+        story.verdict.answer = format!("{} {sentence}", story.verdict.answer);
+    }
+}
+
+fn span(paths: &[AlertPath]) -> Duration {
+    let delay = paths.iter().filter_map(|path| path.options.delay).max().unwrap_or_default();
+    SPAN.max(Duration(delay.0.saturating_mul(DELAYS_PER_SPAN)))
+}
+
+async fn replay<'a>(
+    inquiry: &Inquiry<'_>,
+    paths: &'a [AlertPath],
+    series: &'a Tags,
+    alert: Option<&Str>,
+    times: Range<Time>,
+) -> Past<'a> {
+    let patience = PATIENCE.max(inquiry.wait);
+    let recorder = Recorder::new(paths, series);
+    let played = async {
+        let _turn = REPLAYS.acquire().await;
+        let copy = block_in_place(|| TaskCopy::for_replay(inquiry, patience))?;
+        let start = times.start.minus(copy.lookback());
+        let mut points = Vec::new();
+        let mut rows = Vec::new();
+        match inquiry.task.kind {
+            TaskKind::Stream => {
+                let tags = shared_tags(&inquiry.plan, series);
+                points = points::between(inquiry, &tags, start, times.end).await?;
+            }
+            TaskKind::Batch => {
+                rows = queries::earlier(inquiry, times.end.since(start), times.end).await?.rows;
+            }
+        }
+        if points.is_empty() && rows.is_empty() {
+            return Err("InfluxDB has no data from that time".to_owned());
+        }
+        block_in_place(|| copy.watch(series, &points, &rows, times.end, &recorder))?;
+        Ok(())
+    };
+    let too_slow = |_| Err(format!("the earlier data could not be read within {patience:?}"));
+    let played = timeout(patience, played).await.unwrap_or_else(too_slow);
+
+    match (played, recorder.path_of(alert)) {
+        (Ok(()), Some(path)) => {
+            Past { path: Some(path), course: Ok(recorder.into_course(path, times.start)) }
+        }
+        (Ok(()), None) => Past::unknown("the task no longer raises this alert for that data"),
+        (Err(why), path) => Past { path, course: Err(why) },
+    }
+}

@@ -1,0 +1,332 @@
+//! Decides what the past says about an alert: why it has paged someone, or why it does not fire.
+//!
+//! Each reason is something that the evidence shows. Where evidence is missing, the reason says so.
+
+#[cfg(test)]
+mod tests;
+
+use std::fmt;
+
+use alert::Level;
+use client::explain::{Cause, Verdict};
+use model::{Duration, Time};
+use notify::{Acknowledgement, Silence};
+
+use super::course::{Course, Moment, Resets, Streak};
+use super::incident::Incident;
+use super::words::{self, length, time};
+
+/// A condition that is true for at most this long, beyond its `.for()`, is a spike.
+const SPIKE: Duration = Duration::from_secs(120);
+
+/// A silence is worth a mention if it ended at most this long before the level rose.
+const RECENT_SILENCE: Duration = Duration::from_secs(900);
+
+/// The same for a change of the task.
+const RECENT_EDIT: Duration = Duration::from_secs(24 * 3_600);
+
+/// A timer "keeps being reset" from this many resets on.
+const MIN_RESETS: usize = 2;
+
+/// A series has stopped once it has missed this many of its steps, and [`OLD`] has passed.
+const MISSED_STEPS: i64 = 3;
+
+/// The age of a series' last point is worth a mention after this time.
+pub(super) const OLD: Duration = Duration::from_secs(300);
+
+/// What is known about the rise of an incident.
+pub(super) struct Evidence<'a> {
+    pub(super) incident: &'a Incident,
+    /// The values that raised the level, such as `free=3`. May be empty.
+    pub(super) values: &'a str,
+    /// The silences that match the alert at that level.
+    pub(super) silences: &'a [Silence],
+    /// The known acknowledgements of the alert's id.
+    pub(super) acknowledgements: &'a [Acknowledgement],
+    /// `None` if the task no longer exists.
+    pub(super) edit: Option<Edit<'a>>,
+    /// A replay with the task as it is now, or why there is none.
+    pub(super) course: Result<&'a Course, &'a str>,
+    pub(super) now: Time,
+}
+
+/// The last change of a task. Earlier ones are not known, and neither is what has changed.
+#[derive(Clone, Copy)]
+pub(super) struct Edit<'a> {
+    pub(super) kind: EditKind,
+    pub(super) at: Time,
+    pub(super) author: &'a str,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum EditKind {
+    FirstStart,
+    Change,
+    /// The task was started again, with or without a change.
+    Restart,
+}
+
+pub(super) enum Reason<'a> {
+    /// The silence ended at this time, while the alert was firing.
+    SilenceRanOut(&'a Silence, Time),
+    /// The silence ended shortly before the level rose.
+    SilenceWasOver(&'a Silence),
+    RoseAfterAcknowledgement(&'a Acknowledgement, Level),
+    /// The task as it is now would have raised the level before its last change.
+    Edited(Edit<'a>, Period<'a>),
+    /// The task was changed shortly before, with an unknown effect.
+    RecentlyEdited(Edit<'a>),
+    Spike(Period<'a>),
+    Lasting(Period<'a>),
+    KeptResetting(&'a Course, Resets),
+    /// The values that raised the level, and why no more is known.
+    Unknown(&'a str, String),
+}
+
+/// The time for which the condition of a level was true.
+pub(super) struct Period<'a> {
+    course: &'a Course,
+    level: Level,
+    streak: Streak<'a>,
+    /// The values that raised the level.
+    values: &'a str,
+}
+
+/// Why the level of an incident has reached someone. What people have done comes first, because
+/// they expect least to be paged for that. The result is never empty.
+pub(super) fn why_paged<'a>(evidence: &Evidence<'a>) -> Vec<Reason<'a>> {
+    let rise = evidence.incident.rise();
+    let mut reasons = Vec::from_iter(silence(evidence));
+    reasons.extend(acknowledgement(evidence));
+
+    let edit = evidence.edit.filter(|edit| edit.at <= rise.raised);
+    match (period(evidence), edit) {
+        (Ok(period), Some(edit)) if period.had_fired_before(edit.at) => {
+            reasons.push(Reason::Edited(edit, period));
+            return reasons;
+        }
+        (Ok(period), _) => {
+            let resets = keeps_resetting(period.course, period.start());
+            let is_spike = period.is_spike() && !period.course.is_deadman;
+            reasons.push(if is_spike { Reason::Spike(period) } else { Reason::Lasting(period) });
+            reasons.extend(resets);
+        }
+        (Err(why), _) => reasons.push(Reason::Unknown(evidence.values, why)),
+    }
+
+    let is_recent = |edit: &Edit<'_>| {
+        edit.kind != EditKind::FirstStart && rise.raised.since(edit.at) <= RECENT_EDIT
+    };
+    reasons.extend(edit.filter(is_recent).map(Reason::RecentlyEdited));
+    reasons
+}
+
+/// The resets of `.for()` up to `end`, if there are several.
+pub(super) fn keeps_resetting(course: &Course, end: Time) -> Option<Reason<'_>> {
+    let resets = course.resets(end).filter(|resets| resets.count >= MIN_RESETS)?;
+    Some(Reason::KeptResetting(course, resets))
+}
+
+/// The verdict on a series whose next point is overdue. `times` are those of its last points.
+pub(super) fn stopped(times: &[Time], now: Time) -> Option<Verdict> {
+    let step = times.windows(2).map(|pair| pair[1].since(pair[0])).max()?;
+    let last = *times.last()?;
+    let age = now.since(last);
+    (age > OLD && age.0 > step.0.saturating_mul(MISSED_STEPS)).then(|| {
+        Cause::NoData.because(format!(
+            "No data for {}: this series had a point at least every {} until {}. \
+             Only a deadman fires without data.",
+            length(age),
+            length(step),
+            time(last)
+        ))
+    })
+}
+
+fn silence<'a>(evidence: &Evidence<'a>) -> Option<Reason<'a>> {
+    let Evidence { incident, silences, now, .. } = *evidence;
+    let raised = incident.rise().raised;
+    let until = incident.recovery().map_or(now, |recovery| recovery.raised);
+    let is_free = |at: Time| !silences.iter().any(|silence| silence.is_active(at));
+
+    let ends = silences.iter().filter_map(|silence| {
+        let end = silence.active_until(raised.max(silence.begin))?;
+        (end <= until && is_free(end)).then_some((silence, end))
+    });
+    if let Some((silence, end)) = ends.max_by_key(|(_, end)| *end) {
+        return Some(Reason::SilenceRanOut(silence, end));
+    }
+
+    let was_just_over = |silence: &&Silence| {
+        silence.begin < silence.end
+            && (raised.minus(RECENT_SILENCE)..=raised).contains(&silence.end)
+    };
+    let last = silences.iter().filter(was_just_over).max_by_key(|silence| silence.end)?;
+    is_free(raised).then_some(Reason::SilenceWasOver(last))
+}
+
+fn acknowledgement<'a>(evidence: &Evidence<'a>) -> Option<Reason<'a>> {
+    let rise = evidence.incident.rise();
+    let before_rise = evidence.incident.first().raised..=rise.raised;
+    let earlier = evidence.acknowledgements.iter().filter(|ack| before_rise.contains(&ack.at));
+    let last = earlier.max_by_key(|ack| ack.at)?;
+    (last.level < rise.level).then_some(Reason::RoseAfterAcknowledgement(last, rise.level))
+}
+
+/// The error says why the period is not known.
+fn period<'a>(evidence: &Evidence<'a>) -> Result<Period<'a>, String> {
+    let rise = evidence.incident.rise();
+    if let Some(edit) = evidence.edit.filter(|edit| edit.at > rise.raised) {
+        return Err(format!("{edit}, and its earlier version is not kept"));
+    }
+    let course = evidence.course?;
+    let streak = course.streak(rise.level, rise.time).ok_or_else(|| {
+        format!("the data that InfluxDB has now does not give {} at that time", rise.level)
+    })?;
+    Ok(Period { course, level: rise.level, streak, values: evidence.values })
+}
+
+impl Period<'_> {
+    fn start(&self) -> Time {
+        self.streak.moments[0].at
+    }
+
+    fn had_fired_before(&self, time: Time) -> bool {
+        self.streak.moments.iter().any(|moment| moment.at < time && moment.level >= self.level)
+    }
+
+    fn is_spike(&self) -> bool {
+        let Streak { before: Some(_), moments, after: Some(after) } = self.streak else {
+            return false;
+        };
+        let limit = SPIKE.0.saturating_add(self.course.delay.unwrap_or_default().0);
+        // One value is a spike, however seldom values come.
+        moments.len() == 1 || after.at.since(self.start()).0 <= limit
+    }
+
+    fn condition(&self) -> &str {
+        self.course.condition(self.level)
+    }
+
+    /// `09:14:10`, or `09:14:10 or earlier` if the replay does not show the beginning.
+    fn beginning(&self) -> String {
+        let doubt = if self.streak.before.is_none() { " or earlier" } else { "" };
+        format!("{}{doubt}", time(self.start()))
+    }
+
+    /// `, with v=99 (before: v=12; after: v=11)`
+    fn values(&self) -> String {
+        let neighbours = [("before", self.streak.before), ("after", self.streak.after)];
+        let describe = |(name, moment): (&str, Option<&Moment>)| {
+            let values = &moment?.values;
+            (!values.is_empty()).then(|| format!("{name}: {values}"))
+        };
+        let neighbours: Vec<_> = neighbours.into_iter().filter_map(describe).collect();
+        match (self.values, &neighbours[..]) {
+            ("", _) => String::new(),
+            (values, []) => format!(", with {values}"),
+            (values, _) => format!(", with {values} ({})", neighbours.join("; ")),
+        }
+    }
+}
+
+/// One or two whole sentences.
+impl fmt::Display for Reason<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::SilenceRanOut(silence, end) => write!(
+                f,
+                "A silence{} ran out at {}, while the alert was still firing.",
+                words::signature(&silence.author, &silence.comment),
+                time(*end)
+            ),
+            Self::SilenceWasOver(silence) => write!(
+                f,
+                "A silence{} had run out shortly before, at {}.",
+                words::signature(&silence.author, &silence.comment),
+                time(silence.end)
+            ),
+            Self::RoseAfterAcknowledgement(ack, level) => write!(
+                f,
+                "It was acknowledged{} at {} as {}, but then rose to {level}, \
+                 which ends an acknowledgement.",
+                words::signature(&ack.author, &ack.comment),
+                time(ack.at),
+                ack.level
+            ),
+            Self::Edited(edit, period) if edit.kind == EditKind::FirstStart => write!(
+                f,
+                "When {edit}, {} was already true, since {}{}.",
+                period.condition(),
+                period.beginning(),
+                period.values()
+            ),
+            Self::Edited(edit, period) => write!(
+                f,
+                "It fired because {edit}: its present condition, {}, was already true, since {}{}.",
+                period.condition(),
+                period.beginning(),
+                period.values()
+            ),
+            Self::RecentlyEdited(edit) => {
+                write!(f, "Also, {edit}; whether it would have fired without that is not known.")
+            }
+            Self::Spike(period) => write_spike(f, period),
+            Self::Lasting(period) => {
+                write!(f, "{} was true from {}", period.condition(), period.beginning())?;
+                if let Some(after) = period.streak.after {
+                    write!(f, " until {}", time(after.at))?;
+                }
+                write!(f, "{}.", period.values())
+            }
+            Self::KeptResetting(course, resets) => write_resets(f, course, resets),
+            Self::Unknown("", why) => write!(f, "What led to it is not known: {why}."),
+            Self::Unknown(values, why) => {
+                write!(f, "It was raised with {values}. What led to that is not known: {why}.")
+            }
+        }
+    }
+}
+
+fn write_spike(f: &mut fmt::Formatter<'_>, period: &Period<'_>) -> fmt::Result {
+    let start = period.start();
+    write!(f, "It was a spike: {} was true for ", period.condition())?;
+    match period.streak {
+        Streak { moments: [_, _, ..], after: Some(after), .. } => {
+            write!(f, "only {} from {}", length(after.at.since(start)), time(start))?;
+        }
+        _ => write!(f, "a single value at {}", time(start))?,
+    }
+    let longer = if period.course.delay.is_some() { "A longer " } else { "" };
+    write!(f, "{}. {longer}.for() would ignore it.", period.values())
+}
+
+fn write_resets(f: &mut fmt::Formatter<'_>, course: &Course, resets: &Resets) -> fmt::Result {
+    let Resets { level, count, last, are_single, percent, since } = *resets;
+    write!(
+        f,
+        "{} was true for {percent} % of the time since {}, but {}good values reset the timer of \
+         .for({}) {count} times, last at {}.",
+        course.condition(level),
+        time(since),
+        if are_single { "single " } else { "" },
+        course.delay.unwrap_or_default(),
+        time(last)
+    )?;
+    if are_single {
+        f.write_str(" A mean over a window would ignore them.")?;
+    }
+    Ok(())
+}
+
+/// `the task was changed by ann at 09:14:10`
+impl fmt::Display for Edit<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let verb = match self.kind {
+            EditKind::FirstStart => "first enabled",
+            EditKind::Change => "changed",
+            EditKind::Restart => "changed or enabled",
+        };
+        write!(f, "the task was {verb}{} at {}", words::signature(self.author, ""), time(self.at))
+    }
+}

@@ -1,0 +1,138 @@
+//! Paths with several branches: whether a series still has a way to the alert, and why a `join`
+//! has no result.
+
+use std::collections::BTreeSet;
+
+use engine::{NodeOutline, PathNode};
+use model::{Duration, Time};
+
+use super::Walk;
+use crate::explain::sample::Data;
+
+/// The inputs of a join can differ by less than this merely because one has come first.
+const MIN_QUERY_GAP: Duration = Duration::from_secs(60);
+
+/// The line of an input of a join, and how far it is behind its query.
+type Lag = (u32, Duration);
+
+impl<'a> Walk<'a, '_> {
+    /// The node that joins the branches of the path, if it has several.
+    pub(super) fn merging_node(&self) -> Option<&'a PathNode> {
+        self.path.before.iter().find(|node| ["join", "union"].contains(&node.kind))
+    }
+
+    /// True if the series reaches the alert on a branch whose filters have not dropped it.
+    pub(super) fn has_other_way(&self) -> bool {
+        let needs_all_inputs = self.merging_node().is_some_and(|node| node.kind == "join");
+        let is_foreign = |node: &PathNode| match (&self.sample.data, &node.source) {
+            (Data::Points(_), Some(source)) => !self.sample.is_from(source),
+            (Data::Rows(rows), _) => {
+                needs_all_inputs && node.kind == "query" && node.id != rows.node
+            }
+            _ => false,
+        };
+        let foreign = self.path.before.iter().filter(|node| is_foreign(node)).map(|node| node.id);
+        let closed = foreign.chain(self.facts.dropping.iter().copied()).collect();
+        is_reachable(self.sources.outline, self.path.alert.id, &closed)
+    }
+
+    /// Says why a join has no result, if its inputs are queries for different times.
+    pub(super) fn join_of_different_times(&self) -> Option<String> {
+        let mut joins = self.path.before.iter().filter(|node| node.kind == "join");
+        let join = joins.find(|join| self.output_time(join).is_none())?;
+        let lags = self.parents(join).map(|input| self.lags(input));
+        let (of_results, offsets): (Vec<_>, Vec<_>) = lags.collect::<Option<_>>()?;
+        let (line, gap) = widest_gap(&of_results)?;
+        // A shift does not help if the periods differ, or if one series has stopped.
+        let advice = if widest_gap(&offsets) == Some((line, gap)) {
+            format!("Add |shift({gap}) to the input that ends in line {line}")
+        } else {
+            "Compare the period, the offset and the data of its queries".to_owned()
+        };
+        Some(format!(
+            "the inputs of the join in line {} are {gap} apart, and it joins only equal times. {advice}",
+            join.line
+        ))
+    }
+
+    fn parents(&self, node: &'a PathNode) -> impl Iterator<Item = &'a PathNode> + use<'a> {
+        let outline = self.sources.outline;
+        self.path.before.iter().filter(move |parent| outline[parent.id].children.contains(&node.id))
+    }
+
+    fn output_time(&self, node: &PathNode) -> Option<Time> {
+        Some(self.trace.of(node)?.output.as_ref()?.time)
+    }
+
+    /// How long before its query a node's last result lies, and the end of that query's range.
+    fn lags(&self, node: &'a PathNode) -> Option<(Lag, Lag)> {
+        let mut ancestors = std::iter::successors(Some(node), |node| self.parents(node).next());
+        let query = ancestors.find(|node| node.kind == "query")?;
+        let rows = self.sources.rows.iter().rfind(|rows| rows.node == query.id)?;
+        let lag = |time: Time| (node.line, rows.at.since(time));
+        Some((lag(self.output_time(node)?), lag(rows.batch.tmax)))
+    }
+}
+
+/// True if data gets from the root to a node without passing one of the `closed` ones.
+fn is_reachable(outline: &[NodeOutline], target: usize, closed: &BTreeSet<usize>) -> bool {
+    let mut reached = BTreeSet::from([0]);
+    for (id, node) in outline.iter().enumerate() {
+        if reached.contains(&id) && !closed.contains(&id) {
+            // A `stats` node counts what this node passes on.
+            reached.extend(node.children.iter().chain(&node.watchers));
+        }
+    }
+    reached.contains(&target)
+}
+
+/// The input that is furthest behind the others, by the round figure that a script would have.
+fn widest_gap(lags: &[Lag]) -> Option<Lag> {
+    let (line, oldest) = lags.iter().max_by_key(|(_, lag)| *lag)?;
+    let (_, newest) = lags.iter().min_by_key(|(_, lag)| *lag)?;
+    let gap = Duration(oldest.0.saturating_sub(newest.0));
+    let minutes = Duration(Time(gap.0).round(Duration::from_secs(60)).0);
+    (gap >= MIN_QUERY_GAP).then_some((*line, minutes))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_filter_cuts_a_series_off_only_if_no_other_branch_is_open() {
+        // The nodes 2 and 3 are two branches after the `from`, and 4 joins them.
+        let outline =
+            [vec![1], vec![2, 3], vec![4], vec![4], vec![5], vec![]].map(|children| NodeOutline {
+                name: "".into(),
+                kind: String::new(),
+                children,
+                watchers: Vec::new(),
+                activity: None,
+            });
+        for (closed, expected) in [
+            (vec![], true),
+            (vec![2], true),
+            (vec![2, 3], false),
+            (vec![1], false),
+            (vec![4], false),
+        ] {
+            let is_open = is_reachable(&outline, 5, &closed.iter().copied().collect());
+            assert_eq!(is_open, expected, "{closed:?}");
+        }
+    }
+
+    #[test]
+    fn the_gap_between_inputs_is_a_round_figure() {
+        for (lags, expected) in [
+            ([300, 86_700], Some((2, "1d"))),
+            ([604_807, 3], Some((1, "1w"))),
+            ([0, 598], Some((2, "10m"))),
+            ([300, 309], None),
+        ] {
+            let lags: Vec<_> = (1..).zip(lags.map(Duration::from_secs)).collect();
+            let found = widest_gap(&lags).map(|(line, gap)| (line, gap.to_string()));
+            assert_eq!(found, expected.map(|(line, gap)| (line, gap.to_owned())), "{lags:?}");
+        }
+    }
+}
