@@ -9,19 +9,20 @@ use engine::AlertPath;
 use host::system::clock;
 use member::Member;
 use model::{Duration, Str, Tags, Time};
-use notify::{AlertRecord, HistoryQuery};
+use notify::{Activity, ActivityQuery, AlertRecord, EditVerb, HistoryQuery, RuleEdit};
 use runtime::definition::{TaskDefinition, TaskKind};
 use tokio::task::block_in_place;
 use tokio::time::timeout;
 
 use super::course::{Course, Recorder};
 use super::incident::{self, Incident};
-use super::reasons::{self, Edit, EditKind, Evidence, OLD, Reason};
+use super::reasons::{self, Edit, EditKind, Evidence, OLD, RECENT_EDIT, Reason};
 use super::rule::Story;
 use super::sample::shared_tags;
 use super::task_copy::{REPLAYS, TaskCopy};
 use super::{ExplainResult, Inquiry, points, queries, words};
 use crate::App;
+use crate::status::incidents;
 
 /// How far back a course goes, unless `.for()` is long.
 const SPAN: Duration = Duration::from_secs(3_600);
@@ -119,7 +120,25 @@ pub(super) async fn why_paged(
         let acknowledgements = Vec::from_iter(member.acknowledgements().get(&id).cloned());
         (member.silences().cloned().collect::<Vec<_>>(), acknowledgements)
     };
-    let (mut silences, acknowledgements) = app.member.look(look).await?;
+    let (mut silences, mut acknowledgements) = app.member.look(look).await?;
+
+    // The history has what the member has deleted since.
+    let first = incident.first();
+    let span = first.time.min(first.raised).minus(RECENT_EDIT)..=Time(i64::MAX);
+    let query =
+        ActivityQuery { task: rise.task.clone(), id: rise.id.clone(), messages: Vec::new(), span };
+    let (activities, _) = incidents::read_details(app, query).await;
+    let mut edits = Vec::new();
+    for activity in activities {
+        match activity {
+            Activity::Acknowledgement { acknowledgement, .. } => {
+                acknowledgements.push(acknowledgement)
+            }
+            Activity::Silence(silence) => silences.push(silence),
+            Activity::Edit(edit) => edits.push(edit),
+            Activity::Reminder { .. } => {}
+        }
+    }
     silences.retain(|silence| {
         HistoryQuery { selector: silence.selector.clone(), ..HistoryQuery::default() }.matches(rise)
     });
@@ -129,7 +148,7 @@ pub(super) async fn why_paged(
         values: &past.values(rise),
         silences: &silences,
         acknowledgements: &acknowledgements,
-        edit: task.map(last_edit),
+        edits: &known_edits(task, edits),
         course: past.course.as_ref().map_err(String::as_str),
         now: clock::now(),
     };
@@ -137,15 +156,29 @@ pub(super) async fn why_paged(
     Ok(sentences.join(" "))
 }
 
-fn last_edit(task: &TaskDefinition) -> Edit<'_> {
-    let kind = if !task.has_run || task.modified == task.created {
-        EditKind::FirstStart
-    } else if task.last_enabled == Some(task.modified) {
-        EditKind::Restart
-    } else {
-        EditKind::Change
-    };
-    Edit { kind, at: task.modified, author: &task.modified_by }
+/// The recorded edits, and what the task itself says about its beginning and its last change.
+fn known_edits(task: Option<&TaskDefinition>, recorded: Vec<RuleEdit>) -> Vec<Edit> {
+    let of_task = task.into_iter().flat_map(|task| {
+        let edit = |kind, at: Time| {
+            let author = if at == task.modified { task.modified_by.clone() } else { String::new() };
+            Edit { kind, at, author, changes: Vec::new() }
+        };
+        let is_unrecorded = recorded.is_empty() && task.modified > task.created;
+        let saved = is_unrecorded.then(|| edit(EditKind::Saved, task.modified));
+        saved.into_iter().chain([edit(EditKind::Created, task.created)])
+    });
+    let mut edits: Vec<_> = of_task.collect();
+
+    for RuleEdit { at, author, verb, changes, .. } in recorded {
+        let kind = match verb {
+            EditVerb::Disabled if changes.is_empty() => continue,
+            EditVerb::Enabled if changes.is_empty() => EditKind::Enabled,
+            _ => EditKind::Changed,
+        };
+        edits.push(Edit { kind, at, author: author.to_string(), changes });
+    }
+    edits.sort_by_key(|edit| edit.at);
+    edits
 }
 
 /// Looks for a series that has stopped, and for a timer that keeps being reset.

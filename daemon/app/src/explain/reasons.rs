@@ -23,7 +23,7 @@ const SPIKE: Duration = Duration::from_secs(120);
 const RECENT_SILENCE: Duration = Duration::from_secs(900);
 
 /// The same for a change of the task.
-const RECENT_EDIT: Duration = Duration::from_secs(24 * 3_600);
+pub(super) const RECENT_EDIT: Duration = Duration::from_secs(24 * 3_600);
 
 /// A timer "keeps being reset" from this many resets on.
 const MIN_RESETS: usize = 2;
@@ -43,27 +43,35 @@ pub(super) struct Evidence<'a> {
     pub(super) silences: &'a [Silence],
     /// The known acknowledgements of the alert's id.
     pub(super) acknowledgements: &'a [Acknowledgement],
-    /// `None` if the task no longer exists.
-    pub(super) edit: Option<Edit<'a>>,
+    /// The known changes of the task, oldest first.
+    pub(super) edits: &'a [Edit],
     /// A replay with the task as it is now, or why there is none.
     pub(super) course: Result<&'a Course, &'a str>,
     pub(super) now: Time,
 }
 
-/// The last change of a task. Earlier ones are not known, and neither is what has changed.
-#[derive(Clone, Copy)]
-pub(super) struct Edit<'a> {
+pub(super) struct Edit {
     pub(super) kind: EditKind,
     pub(super) at: Time,
-    pub(super) author: &'a str,
+    pub(super) author: String,
+    /// What has changed, as far as it is known: `crit: 90 → 95`.
+    pub(super) changes: Vec<String>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum EditKind {
-    FirstStart,
-    Change,
-    /// The task was started again, with or without a change.
-    Restart,
+    Created,
+    /// The rule has stayed the same.
+    Enabled,
+    Changed,
+    /// The task was saved, but the history does not say what for.
+    Saved,
+}
+
+impl Edit {
+    fn may_alter_rule(&self) -> bool {
+        matches!(self.kind, EditKind::Changed | EditKind::Saved)
+    }
 }
 
 pub(super) enum Reason<'a> {
@@ -72,10 +80,10 @@ pub(super) enum Reason<'a> {
     /// The silence ended shortly before the level rose.
     SilenceWasOver(&'a Silence),
     RoseAfterAcknowledgement(&'a Acknowledgement, Level),
-    /// The task as it is now would have raised the level before its last change.
-    Edited(Edit<'a>, Period<'a>),
+    /// The task as it is now would have raised the level before this change.
+    Edited(&'a Edit, Period<'a>),
     /// The task was changed shortly before, with an unknown effect.
-    RecentlyEdited(Edit<'a>),
+    RecentlyEdited(&'a Edit),
     Spike(Period<'a>),
     Lasting(Period<'a>),
     KeptResetting(&'a Course, Resets),
@@ -99,25 +107,25 @@ pub(super) fn why_paged<'a>(evidence: &Evidence<'a>) -> Vec<Reason<'a>> {
     let mut reasons = Vec::from_iter(silence(evidence));
     reasons.extend(acknowledgement(evidence));
 
-    let edit = evidence.edit.filter(|edit| edit.at <= rise.raised);
-    match (period(evidence), edit) {
-        (Ok(period), Some(edit)) if period.had_fired_before(edit.at) => {
-            reasons.push(Reason::Edited(edit, period));
-            return reasons;
-        }
-        (Ok(period), _) => {
+    let earlier = evidence.edits.iter().filter(|edit| edit.at <= rise.raised);
+    match period(evidence) {
+        Ok(period) => {
+            // A change is often followed by a restart, which says less.
+            let causes = earlier.clone().filter(|edit| period.had_fired_before(edit.at));
+            if let Some(edit) = causes.max_by_key(|edit| edit.may_alter_rule()) {
+                reasons.push(Reason::Edited(edit, period));
+                return reasons;
+            }
             let resets = keeps_resetting(period.course, period.start());
             let is_spike = period.is_spike() && !period.course.is_deadman;
             reasons.push(if is_spike { Reason::Spike(period) } else { Reason::Lasting(period) });
             reasons.extend(resets);
         }
-        (Err(why), _) => reasons.push(Reason::Unknown(evidence.values, why)),
+        Err(why) => reasons.push(Reason::Unknown(evidence.values, why)),
     }
 
-    let is_recent = |edit: &Edit<'_>| {
-        edit.kind != EditKind::FirstStart && rise.raised.since(edit.at) <= RECENT_EDIT
-    };
-    reasons.extend(edit.filter(is_recent).map(Reason::RecentlyEdited));
+    let mut recent = earlier.filter(|edit| rise.raised.since(edit.at) <= RECENT_EDIT);
+    reasons.extend(recent.rfind(|edit| edit.may_alter_rule()).map(Reason::RecentlyEdited));
     reasons
 }
 
@@ -176,7 +184,8 @@ fn acknowledgement<'a>(evidence: &Evidence<'a>) -> Option<Reason<'a>> {
 /// The error says why the period is not known.
 fn period<'a>(evidence: &Evidence<'a>) -> Result<Period<'a>, String> {
     let rise = evidence.incident.rise();
-    if let Some(edit) = evidence.edit.filter(|edit| edit.at > rise.raised) {
+    let mut later = evidence.edits.iter().filter(|edit| edit.at > rise.raised);
+    if let Some(edit) = later.find(|edit| edit.kind != EditKind::Enabled) {
         return Err(format!("{edit}, and its earlier version is not kept"));
     }
     let course = evidence.course?;
@@ -254,7 +263,7 @@ impl fmt::Display for Reason<'_> {
                 time(ack.at),
                 ack.level
             ),
-            Self::Edited(edit, period) if edit.kind == EditKind::FirstStart => write!(
+            Self::Edited(edit, period) if !edit.may_alter_rule() => write!(
                 f,
                 "When {edit}, {} was already true, since {}{}.",
                 period.condition(),
@@ -320,13 +329,23 @@ fn write_resets(f: &mut fmt::Formatter<'_>, course: &Course, resets: &Resets) ->
 }
 
 /// `the task was changed by ann at 09:14:10`
-impl fmt::Display for Edit<'_> {
+impl fmt::Display for Edit {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let verb = match self.kind {
-            EditKind::FirstStart => "first enabled",
-            EditKind::Change => "changed",
-            EditKind::Restart => "changed or enabled",
+            EditKind::Created => "created",
+            EditKind::Enabled => "enabled",
+            EditKind::Changed => "changed",
+            EditKind::Saved => "changed or enabled",
         };
-        write!(f, "the task was {verb}{} at {}", words::signature(self.author, ""), time(self.at))
+        write!(
+            f,
+            "the task was {verb}{} at {}",
+            words::signature(&self.author, ""),
+            time(self.at)
+        )?;
+        if !self.changes.is_empty() {
+            write!(f, " ({})", self.changes.join(", "))?;
+        }
+        Ok(())
     }
 }

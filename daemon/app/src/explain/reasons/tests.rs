@@ -46,7 +46,7 @@ fn evidence(incident: &Incident) -> Evidence<'_> {
         values: "v=99",
         silences: &[],
         acknowledgements: &[],
-        edit: None,
+        edits: &[],
         course: Err("no InfluxDB"),
         now: second(NOW),
     }
@@ -92,30 +92,35 @@ fn the_data_shows_a_spike_or_lasting_trouble_or_nothing() {
 
 #[test]
 fn a_change_of_the_task_is_the_cause_only_if_the_new_rule_would_have_fired_before_it() {
-    use EditKind::{Change, FirstStart, Restart};
+    use EditKind::{Changed, Created, Enabled, Saved};
     let lasting = "v > 90 was true from 00:40, with v=99 (before: v=1).";
-    let doubt = "Also, the task was changed by ann at 00:35; \
+    let doubt = "Also, the task was changed by ann at 00:35 (crit: 99 → 90); \
                  whether it would have fired without that is not known.";
     #[rustfmt::skip]
     let cases = [
-        ("CCCCC", Change, 35, "It fired because the task was changed by ann at 00:35: its present \
-            condition, v > 90, was already true, since 00:00 or earlier, with v=99.".to_owned()),
-        ("..CCC", FirstStart, 35, "When the task was first enabled by ann at 00:35, v > 90 was \
-            already true, since 00:20, with v=99 (before: v=1)."
-            .to_owned()),
-        ("....C", Change, 35, format!("{lasting} {doubt}")),
-        ("CC..C", Change, 35, format!("{lasting} {doubt}")),
-        ("....C", FirstStart, 35, lasting.to_owned()),
-        ("....C", Change, -90_000, lasting.to_owned()),
-        ("....C", Restart, 50, "It was raised with v=99. What led to that is not known: the task \
+        ("CCCCC", vec![(Changed, 35), (Enabled, 36)], "It fired because the task was changed by ann \
+            at 00:35 (crit: 99 → 90): its present condition, v > 90, was already true, since 00:00 \
+            or earlier, with v=99.".to_owned()),
+        ("..CCC", vec![(Changed, 5), (Enabled, 35)], "When the task was enabled by ann at 00:35, \
+            v > 90 was already true, since 00:20, with v=99 (before: v=1).".to_owned()),
+        ("....C", vec![(Changed, 35)], format!("{lasting} {doubt}")),
+        ("CC..C", vec![(Changed, 35)], format!("{lasting} {doubt}")),
+        ("....C", vec![(Created, 35), (Enabled, 50)], lasting.to_owned()),
+        ("....C", vec![(Changed, -90_000)], lasting.to_owned()),
+        ("....C", vec![(Saved, 50)], "It was raised with v=99. What led to that is not known: the task \
             was changed or enabled by ann at 00:50, and its earlier version is not kept.".to_owned()),
     ];
-    for (drawing, kind, at, expected) in cases {
+    for (drawing, edits, expected) in cases {
         let incident = incident(&[(40, Critical)]);
         let course = course(drawing, None);
-        let edit = Some(Edit { kind, at: second(at), author: "ann" });
-        let evidence = Evidence { course: Result::Ok(&course), edit, ..evidence(&incident) };
-        assert_eq!(answer(&evidence), expected, "{drawing} {at}");
+        let edit = |(kind, at)| {
+            let changes = Vec::from_iter((kind == Changed).then(|| "crit: 99 → 90".to_owned()));
+            Edit { kind, at: second(at), author: "ann".to_owned(), changes }
+        };
+        let edits: Vec<_> = edits.into_iter().map(edit).collect();
+        let evidence =
+            Evidence { course: Result::Ok(&course), edits: &edits, ..evidence(&incident) };
+        assert_eq!(answer(&evidence), expected, "{drawing}");
     }
 }
 
