@@ -43,7 +43,7 @@ use runtime::definition::{TaskDefinition, TaskError, TaskKind, TaskStatus};
 use tokio::task::block_in_place;
 use tokio::time::timeout;
 
-use self::incident::Incident;
+use self::incident::IncidentAt;
 use self::look_back::Past;
 pub use self::rule::closed_filter;
 use self::rule::{Sources, Story};
@@ -153,7 +153,7 @@ fn not_running(task: &str, why: &str) -> Explanation {
 }
 
 impl Inquiry<'_> {
-    async fn run(mut self, incident: Option<Incident>) -> ExplainResult<Explanation> {
+    async fn run(mut self, incident: Option<IncidentAt>) -> ExplainResult<Explanation> {
         let paths: Vec<_> = self.plan.alert_paths().collect();
         let sets_tags = paths.iter().flat_map(|path| &path.before).any(|node| node.sets_tags);
         if self.alert.is_some() && sets_tags && self.task.kind == TaskKind::Stream {

@@ -1,61 +1,65 @@
-//! One incident of an alert, as the history has it: from its first level until its recovery.
+//! Picks the incident that a question is about, and the rise of its level that has paged someone.
 
 use alert::Level;
-use model::{Str, Time};
-use notify::{AlertRecord, HistoryQuery, Selector};
+use host::system::clock;
+use model::Time;
+use notify::{AlertRecord, Incident, IncidentQuery, IncidentScope};
 
 use super::{ExplainResult, words};
 use crate::App;
-use crate::status::history;
+use crate::status::incidents;
 
-/// The number of an alert's last changes of level that are searched.
-const MAX_CHANGES: usize = 1_000;
+/// The number of an alert's records that are searched.
+const MAX_RECORDS: usize = 2_000;
 
-pub(super) struct Incident {
+/// An incident, as seen from a time within it.
+pub(super) struct IncidentAt {
     /// Never empty. Each has another level than the one before it, and only the last may be OK.
     pub(super) changes: Vec<AlertRecord>,
     /// The index of [`Self::rise`].
     rise: usize,
 }
 
-/// The changes of level of an alert, oldest first. An empty `task` stands for the one that has
-/// raised this id last.
-pub(super) async fn changes(app: &App, task: &str, id: &str) -> ExplainResult<Vec<AlertRecord>> {
-    let query = HistoryQuery {
-        since: Time(0),
-        until: Time(i64::MAX),
-        selector: Selector { task: task.to_owned(), alert: id.to_owned(), ..Selector::default() },
-        changes_only: true,
-        limit: MAX_CHANGES,
+/// The incidents of an alert around a time, oldest first. An empty `task` stands for any task.
+pub(super) async fn read(
+    app: &App,
+    task: &str,
+    id: &str,
+    at: Option<Time>,
+) -> ExplainResult<Vec<Incident>> {
+    let query = IncidentQuery {
+        scope: IncidentScope::Alert(id.into()),
+        since: Time(i64::MIN),
+        around: at.unwrap_or_else(clock::now),
+        limit: MAX_RECORDS,
     };
-    let mut changes = history::read(app, query).await?.history;
-    // The selector takes the id for a pattern.
-    changes.retain(|change| *change.id == *id);
-    let last_task: Option<Str> = changes.last().map(|change| change.task.clone());
-    changes.retain(|change| Some(&change.task) == last_task.as_ref());
-    Ok(changes)
+    let (mut found, _) = incidents::read(app, query).await?;
+    found.history.retain(|record| task.is_empty() || *record.task == *task);
+    Ok(Incident::split(found.history))
 }
 
-impl Incident {
+impl IncidentAt {
     /// The incident that was going on at a time. Without a time, it is the latest one.
-    pub(super) fn find(mut changes: Vec<AlertRecord>, at: Option<Time>) -> Option<Self> {
-        // Members that began to record at different times each report a first change.
-        changes.dedup_by_key(|change| change.level);
-        let all = changes.split_inclusive(|change| change.level == Level::Ok);
-        let mut all = all.filter(|changes| changes[0].level > Level::Ok);
+    pub(super) fn find(incidents: &[Incident], at: Option<Time>) -> Option<Self> {
+        let all = incidents.iter().filter(|incident| incident.first().level > Level::Ok);
+        let all: Vec<Vec<_>> = all.map(|incident| incident.changes().cloned().collect()).collect();
         let Some(at) = at else {
-            return Some(Self::new(all.next_back()?, |_| true));
+            return Some(Self::new(all.last()?, |_| true));
         };
 
-        // People know when they were paged, but a message has the time of its data.
-        let clocks: [fn(&AlertRecord) -> Time; 2] = [|change| change.raised, |change| change.time];
+        // People know when they were paged, but a link has the exact time of the data.
+        let mut clocks: [fn(&AlertRecord) -> Time; 2] =
+            [|change| change.raised, |change| change.time];
+        if all.iter().flatten().any(|change| change.time == at) {
+            clocks.reverse();
+        }
         clocks.into_iter().find_map(|clock| {
             let has_happened = |change: &AlertRecord| words::time(clock(change)) <= at;
             let is_over = |change: &AlertRecord| change.level == Level::Ok && clock(change) < at;
-            let is_going_on = |changes: &&[AlertRecord]| {
+            let is_going_on = |changes: &&Vec<AlertRecord>| {
                 has_happened(&changes[0]) && !changes.last().is_some_and(is_over)
             };
-            Some(Self::new(all.clone().rfind(is_going_on)?, has_happened))
+            Some(Self::new(all.iter().rfind(is_going_on)?, has_happened))
         })
     }
 
@@ -98,11 +102,14 @@ pub(super) mod tests {
     }
 
     /// Each change has the second of its data, and is raised `delay` seconds later.
-    pub(in crate::explain) fn records(changes: &[(i64, Level)], delay: i64) -> Vec<AlertRecord> {
+    pub(in crate::explain) fn incidents(changes: &[(i64, Level)], delay: i64) -> Vec<Incident> {
         let record = |(time, level): &(i64, Level)| AlertRecord {
             raised: second(time + delay),
             time: second(*time),
             ends: None,
+            duration: 0,
+            no_recoveries: false,
+            node: "alert2".into(),
             level: *level,
             id: "a".into(),
             task: "t".into(),
@@ -111,7 +118,7 @@ pub(super) mod tests {
             fields: BTreeMap::new(),
             deliveries: Vec::new(),
         };
-        changes.iter().map(record).collect()
+        Incident::split(changes.iter().map(record).collect())
     }
 
     #[test]
@@ -130,13 +137,14 @@ pub(super) mod tests {
             (None, Some((60, 60, None))),
             (Some(9), None),
             (Some(10), Some((10, 10, Some(40)))),
+            (Some(20), Some((10, 20, Some(40)))),
             (Some(21), Some((10, 10, Some(40)))),
             (Some(22), Some((10, 20, Some(40)))),
             (Some(42), Some((10, 20, Some(40)))),
             (Some(43), None),
             (Some(999), Some((60, 60, None))),
         ] {
-            let found = Incident::find(records(&changes, 2), at.map(second)).map(|incident| {
+            let found = IncidentAt::find(&incidents(&changes, 2), at.map(second)).map(|incident| {
                 let recovery = incident.recovery().map(|recovery| recovery.time);
                 (incident.first().time, incident.rise().time, recovery)
             });
@@ -144,6 +152,6 @@ pub(super) mod tests {
                 expected.map(|(first, rise, end)| (second(first), second(rise), end.map(second)));
             assert_eq!(found, expected, "{at:?}");
         }
-        assert!(Incident::find(records(&[(5, Ok)], 0), None).is_none());
+        assert!(IncidentAt::find(&incidents(&[(5, Ok)], 0), None).is_none());
     }
 }

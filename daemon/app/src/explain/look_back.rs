@@ -15,7 +15,7 @@ use tokio::task::block_in_place;
 use tokio::time::timeout;
 
 use super::course::{Course, Recorder};
-use super::incident::{self, Incident};
+use super::incident::{self, IncidentAt};
 use super::reasons::{self, Edit, EditKind, Evidence, OLD, RECENT_EDIT, Reason};
 use super::rule::Story;
 use super::sample::shared_tags;
@@ -71,9 +71,9 @@ pub(super) async fn extend(
         return Ok(());
     };
 
-    let changes = incident::changes(inquiry.app, &inquiry.task.id, id).await?;
-    let is_meant = |incident: &Incident| inquiry.at.is_some() || incident.recovery().is_none();
-    let why = if let Some(incident) = Incident::find(changes, inquiry.at).filter(is_meant) {
+    let incidents = incident::read(inquiry.app, &inquiry.task.id, id, inquiry.at).await?;
+    let is_meant = |incident: &IncidentAt| inquiry.at.is_some() || incident.recovery().is_none();
+    let why = if let Some(incident) = IncidentAt::find(&incidents, inquiry.at).filter(is_meant) {
         let past = if is_stored {
             around(inquiry, slice::from_ref(story.path), &story.sample.tags, &incident).await
         } else {
@@ -92,7 +92,7 @@ pub(super) async fn around<'a>(
     inquiry: &Inquiry<'_>,
     paths: &'a [AlertPath],
     series: &'a Tags,
-    incident: &Incident,
+    incident: &IncidentAt,
 ) -> Past<'a> {
     // The rows of a query may be much older than the query.
     let time_of = |change: &AlertRecord| match inquiry.task.kind {
@@ -111,7 +111,7 @@ pub(super) async fn around<'a>(
 pub(super) async fn why_paged(
     app: &App,
     task: Option<&TaskDefinition>,
-    incident: &Incident,
+    incident: &IncidentAt,
     past: &Past<'_>,
 ) -> ExplainResult<String> {
     let rise = incident.rise();
@@ -125,8 +125,13 @@ pub(super) async fn why_paged(
     // The history has what the member has deleted since.
     let first = incident.first();
     let span = first.time.min(first.raised).minus(RECENT_EDIT)..=Time(i64::MAX);
-    let query =
-        ActivityQuery { task: rise.task.clone(), id: rise.id.clone(), messages: Vec::new(), span };
+    let query = ActivityQuery {
+        task: rise.task.clone(),
+        id: rise.id.clone(),
+        messages: Vec::new(),
+        events: span.clone(),
+        span,
+    };
     let (activities, _) = incidents::read_details(app, query).await;
     let mut edits = Vec::new();
     for activity in activities {

@@ -5,7 +5,7 @@ use host::system::clock;
 use model::{Duration, Tags};
 use runtime::definition::TaskDefinition;
 
-use super::incident::Incident;
+use super::incident::IncidentAt;
 use super::look_back::{self, Past};
 use super::words::{self, length, time};
 use super::{ExplainResult, earlier_time, only};
@@ -19,7 +19,7 @@ pub(super) async fn explain(
     app: &App,
     task: Option<&TaskDefinition>,
     series: &Tags,
-    incident: &Incident,
+    incident: &IncidentAt,
     past: &Past<'_>,
 ) -> ExplainResult<Explanation> {
     let rise = incident.rise();

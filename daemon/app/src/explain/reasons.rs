@@ -13,7 +13,7 @@ use model::{Duration, Time};
 use notify::{Acknowledgement, Silence};
 
 use super::course::{Course, Moment, Resets, Streak};
-use super::incident::Incident;
+use super::incident::IncidentAt;
 use super::words::{self, length, time};
 
 /// A condition that is true for at most this long, beyond its `.for()`, is a spike.
@@ -36,7 +36,7 @@ pub(super) const OLD: Duration = Duration::from_secs(300);
 
 /// What is known about the rise of an incident.
 pub(super) struct Evidence<'a> {
-    pub(super) incident: &'a Incident,
+    pub(super) incident: &'a IncidentAt,
     /// The values that raised the level, such as `free=3`. May be empty.
     pub(super) values: &'a str,
     /// The silences that match the alert at that level.

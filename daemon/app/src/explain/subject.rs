@@ -5,7 +5,7 @@ use model::{Str, Tags, Time, nearest};
 use notify::Selector;
 use runtime::definition::TaskStatus;
 
-use super::incident::{self, Incident};
+use super::incident::{self, IncidentAt};
 use super::{ExplainError, ExplainResult, Question};
 use crate::App;
 use crate::status::alerts::{AlertSnapshot, Selection};
@@ -17,7 +17,7 @@ pub(super) struct Subject {
     /// The tags of the series.
     pub(super) selected: Tags,
     /// Set if the answer comes from the history, and not from the running task or a replay.
-    pub(super) incident: Option<Incident>,
+    pub(super) incident: Option<IncidentAt>,
 }
 
 pub(super) async fn find(app: &App, question: &Question) -> ExplainResult<Subject> {
@@ -59,15 +59,16 @@ async fn find_alert(
         return Ok(Some(subject));
     }
 
-    let changes = incident::changes(app, task, id).await?;
-    let Some(last) = changes.last().cloned() else {
+    let incidents = incident::read(app, task, id, at).await?;
+    let Some(last) = incidents.last() else {
         // An alert that is only pending has no history, but its series can be replayed.
         return if at.is_some() { find_current(app, task, id).await } else { Ok(None) };
     };
-    let incident = Incident::find(changes, at);
-    let record = incident.as_ref().map_or(&last, Incident::rise);
+    let incident = IncidentAt::find(&incidents, at);
+    let record = incident.as_ref().map_or(last.last(), IncidentAt::rise);
+    let task = record.task.to_string();
     let selected = series_tags(record.tags.iter());
-    Ok(Some(Subject { task: last.task.to_string(), alert: Some(id.into()), selected, incident }))
+    Ok(Some(Subject { task, alert: Some(id.into()), selected, incident }))
 }
 
 /// Looks among the alerts that an enabled task has as firing, pending or inhibited.

@@ -55,7 +55,8 @@ pub(super) async fn show(app: AppState, caller: Extension<Caller>, params: Param
     render(app, &caller, params.get("id"), &params, None).await
 }
 
-/// `/ui/explain?task=…`, with `tags` or `alert`, and `at`: the same page, with an explanation at the top.
+/// `/ui/explain?task=…`, with `tags` or `alert`, and `at`: the same page, with an explanation at
+/// the top.
 pub(super) async fn explain(
     app: AppState,
     caller: Extension<Caller>,

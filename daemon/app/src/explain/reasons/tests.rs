@@ -3,7 +3,7 @@
 use alert::Level::{Critical, Ok, Warning};
 
 use super::*;
-use crate::explain::incident::tests::{records, second};
+use crate::explain::incident::tests::{incidents, second};
 
 const NOW: i64 = 3_000;
 
@@ -36,11 +36,11 @@ fn answer(evidence: &Evidence<'_>) -> String {
     shorten(&why_paged(evidence).iter().map(Reason::to_string).collect::<Vec<_>>().join(" "))
 }
 
-fn incident(changes: &[(i64, Level)]) -> Incident {
-    Incident::find(records(changes, 0), None).expect("an incident")
+fn incident(changes: &[(i64, Level)]) -> IncidentAt {
+    IncidentAt::find(&incidents(changes, 0), None).expect("an incident")
 }
 
-fn evidence(incident: &Incident) -> Evidence<'_> {
+fn evidence(incident: &IncidentAt) -> Evidence<'_> {
     Evidence {
         incident,
         values: "v=99",
