@@ -54,7 +54,7 @@ VIEWS = [
     'silences',
     'tasks',
     'task?id=' + LONG_TASK,
-    'explain?id=' + LONG_TASK,
+    'explain?task=' + LONG_TASK,
     'preview?id=' + LONG_TASK,
     'preview',
     'handlers',

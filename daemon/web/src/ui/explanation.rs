@@ -39,7 +39,7 @@ pub(super) fn explanation_card(task: &str, params: &Params, answer: &Markup) -> 
             }
             label {
                 span .label { "An earlier time (optional)" noscript { ", in UTC" } }
-                input type="datetime-local" step="1" name="at" value=[at];
+                input type="datetime-local" step="1" name="at" data-time value=[at];
             }
             p { button .button { "Explain" } }
         }

@@ -148,15 +148,12 @@ document.addEventListener("input", ({ target: { form } }) => {
   history.replaceState(null, "", location.pathname + (query && `?${query}`));
   schedule(TYPING_DELAY);
 });
-// The form of an explanation shows its time in the reader's zone, and sends it in UTC.
+// The form of an explanation shows its time in the reader's zone.
 const askedTime = document.querySelector("#explain [name=at]");
 if (askedTime?.defaultValue) {
   const time = new Date(`${askedTime.defaultValue}Z`);
   askedTime.value = new Date(time - time.getTimezoneOffset() * 60000).toISOString().slice(0, 19);
 }
-askedTime?.form.addEventListener("formdata", ({ formData }) => {
-  if (askedTime.value) formData.set("at", new Date(askedTime.value).toISOString());
-});
 document.addEventListener("visibilitychange", () => schedule(0));
 document.addEventListener("formdata", ({ target, formData }) => {
   for (const { name, value } of target.querySelectorAll("input[data-time]")) {
