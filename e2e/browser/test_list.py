@@ -49,6 +49,7 @@ VIEWS = [
     'alerts?' + urllib.parse.urlencode({'tag': LONG + '=' + LONG, 'task': LONG_TASK, 'group': 'tag:' + LONG}),
     'alert?' + urllib.parse.urlencode({'topic': LONG, 'id': LONG_ID}),
     'alert?topic=alerts&id=disk/db1',
+    'incidents',
     'new-silence',
     'new-silence?task=' + LONG_TASK,
     'silences',

@@ -250,8 +250,10 @@ def test_a_mail_about_the_flood_leads_to_an_alert_or_to_all_and_one_tap_acknowle
     world.members['one'].define_handler('hosts', handler)
     until('the mail arrives', lambda: mails.messages)
     mail = mails.messages[0]
-    assert mail['subject'] == 'CRITICAL: app-001 is unreachable; 299 more are firing', 'its subject'
-    assert '\n- app-002 is unreachable\n' in mail['text'], 'it has a plain-text part'
+    # The hosts have had one point each, which may be minutes old by now.
+    subject, text = (re.sub(r' \(as of [^)]+\)', '', mail[part]) for part in ('subject', 'text'))
+    assert subject == 'CRITICAL: app-001 is unreachable; 299 more are firing', 'its subject'
+    assert '\n- app-002 is unreachable\n' in text, 'it has a plain-text part'
     page = browser.open('about:blank', {'width': 680, 'height': 580})
     page.set_content(mail['body'])
     browser.picture(page, 'mail')

@@ -44,6 +44,9 @@ pub struct Alert {
     pub state: AlertState,
     /// For a pending alert, the level that it waits for.
     pub level: Level,
+    /// True if only `keepFor` still holds the level.
+    #[serde(default)]
+    pub recovering: bool,
     pub since: String,
     pub topic: Str,
     pub task: Str,

@@ -76,6 +76,9 @@ fn row(alert: &Alert, zone: &TimeZone) -> [String; 5] {
         (None, Some(author)) => format!("{name} by {author}"),
         (None, None) => name.to_owned(),
     };
+    if alert.recovering {
+        state.push_str(", recovering");
+    }
     state.extend(
         alert.no_data_since.as_ref().map(|since| format!(", no data since {}", time(since))),
     );

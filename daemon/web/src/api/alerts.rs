@@ -57,6 +57,7 @@ fn describe(listed: &ListedAlert<'_>, snapshot: &AlertSnapshot) -> Alert {
         id: id.clone(),
         state: listed.state(),
         level: *level,
+        recovering: listed.alert.is_recovering,
         since: since.to_string(),
         topic: topic.clone(),
         task: origin.task.clone(),

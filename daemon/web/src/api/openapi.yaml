@@ -1876,11 +1876,14 @@ components:
 
     Alert:
       type: object
-      required: [id, state, level, since, topic, task, tags, message, due, silenced-until, acknowledged-by, no-data-since]
+      required: [id, state, level, recovering, since, topic, task, tags, message, due, silenced-until, acknowledged-by, no-data-since]
       properties:
         id: {type: string}
         state: {$ref: '#/components/schemas/AlertState'}
         level: {$ref: '#/components/schemas/Level'}
+        recovering:
+          type: boolean
+          description: The condition of this level is false again, and only `keepFor` still holds it.
         since: {type: string, format: date-time}
         topic: {type: string}
         task: {type: string}

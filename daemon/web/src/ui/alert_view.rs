@@ -192,6 +192,7 @@ fn state(Story { alert, incident, now, is_firing, .. }: &Story) -> Markup {
     html! {
         @if *is_firing {
             (badge(alert.level)) " "
+            @if alert.is_recovering { span #recovering .badge { "recovering" } " " }
             span .meta {
                 @if alert.level_since > alert.since { "for " (period(now.since(alert.level_since))) ", firing " }
                 "for " (age) ", since " (moment(alert.since))
