@@ -209,7 +209,8 @@ mod tests {
 
     #[test]
     fn a_topic_inhibits_for_as_long_as_it_has_the_cause_as_firing() {
-        let changes: [(fn(&mut Topics), bool, bool); 6] = [
+        type Change = fn(&mut Topics);
+        let changes: [(Change, bool, bool); 6] = [
             (|_| {}, true, true),
             (|topics| drop(topics.collect(sample::event("t", "a", Level::Ok, 2))), true, false),
             (|topics| topics.remove("t", "a"), true, false),

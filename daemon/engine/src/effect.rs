@@ -43,7 +43,7 @@ pub enum Effect {
     /// An alert fired but was inhibited. `topic` would have received it.
     Inhibited { topic: Str, body: Arc<alert::Body> },
     /// Set the state of event `id` in a topic, so that it matches the node's other topic.
-    Restore { topic: Str, id: Str, state: alert::EventState },
+    Restore { topic: Str, id: Str, state: Box<alert::EventState> },
     /// Write the points of a `kapacitorLoopback` node back to this member.
     Loopback { database: Str, retention_policy: Str, points: Vec<Arc<Point>> },
     /// Send a message to the agent of a `@name()` node (see [`crate::Plan::agents`]). Its output
@@ -83,7 +83,9 @@ impl Effect {
         let is_wanted = |topic: &str, id: &str| topic == in_topic && id == of_id;
         match self {
             Self::Raise { topic, body } if is_wanted(topic, &body.id) => Some(body.state()),
-            Self::Restore { topic, id, state } if is_wanted(topic, id) => Some(state.clone()),
+            Self::Restore { topic, id, state } if is_wanted(topic, id) => {
+                Some(alert::EventState::clone(state))
+            }
             _ => None,
         }
     }

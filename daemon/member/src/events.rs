@@ -59,6 +59,7 @@ use states::States;
 use unrouted::UnroutedAlerts;
 
 #[derive(Debug)]
+#[expect(clippy::large_enum_variant, reason = "most effects are writes")]
 pub(crate) enum Effect {
     /// Append this to the journal.
     Write(Record),

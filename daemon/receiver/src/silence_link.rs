@@ -88,7 +88,11 @@ mod tests {
         let mut body = Body { id: "chat:team=db".into(), ..sample::body() };
         body.data.tags = tags(shared);
         let parameters = parameters(&body, &group);
-        Vec::from_iter(parameters.iter().map(|(name, value)| format!("{name}={value}"))).join(" ")
+        parameters
+            .iter()
+            .map(|(name, value)| format!("{name}={value}"))
+            .collect::<Vec<_>>()
+            .join(" ")
     }
 
     #[test]

@@ -239,7 +239,7 @@ impl Host for SimulatedHost {
                 let told = self.receivers.refresh(now, &topic, &body);
                 self.record_deliveries(told);
             }
-            Effect::Restore { topic, id, state } => self.receivers.restore(&topic, id, state),
+            Effect::Restore { topic, id, state } => self.receivers.restore(&topic, id, *state),
             Effect::Loopback { points, .. } => {
                 self.observed.written.extend(points.iter().cloned());
                 self.looped.extend(points);

@@ -180,7 +180,7 @@ fn last_recovery(inquiry: &Inquiry<'_>, story: &Story<'_>, alerts: &AlertSnapsho
             && tags_agree(&alert.origin.tags, story.group)
     })?;
     let at = time(alert.since);
-    let result = format!("recovered at {at}: see `kapacitor explain '{}' -at '{at}'`", alert.id);
+    let result = format!("recovered at {at}: see `kapacitor explain '{}'`", alert.id);
     Some(Step::new("earlier", &*alert.id, result))
 }
 

@@ -137,7 +137,7 @@ pub(super) async fn why_paged(
     for activity in activities {
         match activity {
             Activity::Acknowledgement { acknowledgement, .. } => {
-                acknowledgements.push(acknowledgement)
+                acknowledgements.push(acknowledgement);
             }
             Activity::Silence(silence) => silences.push(silence),
             Activity::Edit(edit) => edits.push(edit),

@@ -33,7 +33,8 @@ fn has(alert: &CurrentAlert, name: &str, value: &str) -> bool {
 
 #[test]
 fn only_a_host_that_is_selected_by_its_group_is_forgotten() {
-    let selections: [(fn(&CurrentAlert) -> bool, &str); 6] = [
+    type Selects = fn(&CurrentAlert) -> bool;
+    let selections: [(Selects, &str); 6] = [
         (|alert| has(alert, "host", "a"), "b"),
         (|alert| &*alert.id == "a", "b"),
         (|alert| has(alert, "host", "a") && has(alert, "team", "db"), "b"),

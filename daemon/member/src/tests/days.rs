@@ -7,7 +7,6 @@ mod judge;
 mod plan;
 
 use std::collections::BTreeMap;
-use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -30,13 +29,14 @@ const START: Seconds = 1_600_052_400;
 const RESOLUTION: Seconds = 5;
 
 /// The company has no handler without `notify`, so the web team gets one.
-const PLAIN_HANDLER: &str = r#"
-id: plain
-topic: alerts
-kind: post
-match: '"team" == ''web'''
-options: {url: 'http://receiver'}
-"#;
+const HANDLERS: [&str; 6] = [
+    include_str!("../../../../examples/company/handlers/db-chat.yaml"),
+    include_str!("../../../../examples/company/handlers/db-lead.yaml"),
+    include_str!("../../../../examples/company/handlers/db-night.yaml"),
+    include_str!("../../../../examples/company/handlers/rest.yaml"),
+    include_str!("../../../../examples/company/handlers/web-chat.yaml"),
+    "{id: plain, topic: alerts, kind: post, match: [team=web], options: {url: 'http://receiver'}}",
+];
 
 /// A message, as its receiver has got it.
 struct Received {
@@ -67,10 +67,6 @@ impl Site {
     }
 }
 
-fn project_file(path: &str) -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("../..").join(path)
-}
-
 fn time(second: Seconds) -> Time {
     Time((START + second) * 1_000_000_000)
 }
@@ -81,8 +77,6 @@ struct NoTopics;
 impl engine::World for NoTopics {}
 
 fn start_task(rule: &Rule) -> Task {
-    let file = project_file(&format!("library/templates/{}.tick", rule.name));
-    let script = std::fs::read_to_string(file).expect("a rule of the library");
     let definition = Definition {
         task_type: TaskType::Stream,
         vars: &BTreeMap::new(),
@@ -90,18 +84,15 @@ fn start_task(rule: &Rule) -> Task {
         functions: &Functions::new(),
         deadman: None,
     };
-    let plan = Plan::build(&script, definition).expect("a valid script");
+    let plan = Plan::build(rule.script, definition).expect("a valid script");
     let settings = Settings::new(rule.name.into(), vec![("db".into(), "rp".into())]);
     Task::start(&plan, &settings).expect("it starts")
 }
 
 fn start_site(site: Site, day: &Day) -> World {
     let mut world = World::cluster(site.members());
-    let files = std::fs::read_dir(project_file("examples/company/handlers")).expect("a folder");
-    let read = |path| std::fs::read_to_string(path).expect("readable");
-    let company = files.map(|file| read(file.expect("readable").path()));
-    for yaml in company.chain([PLAIN_HANDLER.to_owned()]) {
-        let json: serde_json::Value = serde_yaml::from_str(&yaml).expect("YAML");
+    for yaml in HANDLERS {
+        let json: serde_json::Value = serde_yaml::from_str(yaml).expect("YAML");
         let spec = Arc::new(HandlerSpec::from_json(json.to_string().as_bytes()).expect("valid"));
         world.command(0, Command::PutHandler { spec, create: true, file: None }).expect("valid");
     }
@@ -173,7 +164,7 @@ fn play(site: Site, day: &Day, is_passed: fn(&Event) -> bool) -> Vec<Received> {
         let now = time(second);
         world.run(Duration::from_nanos(now.since(world.now().wall).0 as u64));
         for (event, handler) in world.attempts.drain(..) {
-            received.push(Received { at: second, handler: handler.spec().id.to_string(), event });
+            received.push(Received { at: second, handler: handler.spec().id.clone(), event });
         }
         if second % STEP != 0 {
             continue;

@@ -105,7 +105,7 @@ fn restarts_delay_no_escalation_beside_another_handler() {
             world.run(4 * MINUTE);
             restart_all(&mut world, false);
         }
-        world.run(3 * MINUTE - SECOND);
+        world.run(179 * SECOND);
         assert_eq!(messages(&mut world).len(), 1, "only the handler {other} has sent");
         world.run(2 * SECOND);
         assert_eq!(messages(&mut world).len(), 1, "beside {other}");

@@ -11,7 +11,8 @@ const MAX_DEPTH: usize = 8;
 /// `disk/(db1|web1)`, or `ping/app-[0-2][0-9][0-9]`. There must be at least one value.
 pub(super) fn any_of(values: &BTreeSet<&str>) -> String {
     let depth = if values.len() > MAX_LISTED { MAX_DEPTH } else { 0 };
-    factor(&Vec::from_iter(values.iter().copied()), depth)
+    let values: Vec<&str> = values.iter().copied().collect();
+    factor(&values, depth)
 }
 
 pub(super) fn escape(text: &str) -> String {

@@ -145,7 +145,7 @@ mod tests {
             let said = match silence.edit(edit.expect(fields), "new".to_owned(), at(hour)) {
                 Ok(EditedSilence { silence, replaced }) => {
                     let all = [Some(silence), replaced];
-                    Vec::from_iter(all.iter().flatten().map(describe)).join(", ")
+                    all.iter().flatten().map(describe).collect::<Vec<_>>().join(", ")
                 }
                 Err(error) => error.to_string(),
             };

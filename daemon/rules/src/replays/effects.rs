@@ -53,7 +53,7 @@ impl Host for ReplayHost<'_> {
                 self.task_host.wait_to_raise(refresh, &self.queued_events);
             }
             Effect::Restore { topic, id, state } => {
-                self.task_host.tell(Input::RestoreState { topic, id, state });
+                self.task_host.tell(Input::RestoreState { topic, id, state: *state });
             }
             Effect::Loopback { database, retention_policy, points } => {
                 let written = LoopbackPoints { database, retention_policy, points };

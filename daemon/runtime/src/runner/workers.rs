@@ -471,7 +471,7 @@ impl Loop {
                 }
                 Effect::Write(write) => self.host.write(running, write),
                 Effect::CreateDatabase(to) => self.host.create_database(&to),
-                Effect::Restore { topic, id, state } => self.host.restore(topic, id, state),
+                Effect::Restore { topic, id, state } => self.host.restore(topic, id, *state),
                 Effect::Agent { node, message } => {
                     if let Some(agent) = running.agents.iter().find(|agent| agent.node == node) {
                         agent.give(message);

@@ -333,7 +333,7 @@ impl World {
             }
             Output::Effect(Effect::Correct(correction)) => self.propose_correction(n, correction),
             Output::Effect(Effect::Restore { topic, id, state }) => {
-                self.input(n, Input::RestoreState { topic, id, state });
+                self.input(n, Input::RestoreState { topic, id, state: *state });
             }
             Output::Effect(Effect::Log { node, entry, .. }) => {
                 self.say(|| format!("m{n}: {task}/{node}: {entry}"));

@@ -342,7 +342,7 @@ fn burst_row(burst: &[&Listed], link: &str) -> Markup {
 }
 
 fn facts(start: Time, task: &str, told: &BTreeSet<&str>) -> Markup {
-    let told = Vec::from_iter(told.iter().copied()).join(", ");
+    let told = told.iter().copied().collect::<Vec<_>>().join(", ");
     html! {
         span .meta {
             @if !task.is_empty() { span .tag { (cut(task, NAME)) } " " }

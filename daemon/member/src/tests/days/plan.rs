@@ -21,6 +21,7 @@ pub(super) const OFFICE_HOURS: Range<Seconds> = 4 * HOUR..13 * HOUR;
 /// What the judge knows of a rule of the library.
 pub(super) struct Rule {
     pub(super) name: &'static str,
+    pub(super) script: &'static str,
     /// A line without a time, with the placeholders `TAGS` and `VALUE`.
     line: &'static str,
     /// What follows the host in the id of an alert.
@@ -34,6 +35,7 @@ pub(super) struct Rule {
 pub(super) static RULES: [Rule; 4] = [
     Rule {
         name: "disk-full",
+        script: include_str!("../../../../../library/templates/disk-full.tick"),
         line: "disk,TAGS,path=/,mode=rw used_percent=VALUE,free=1i",
         id_suffix: ":/",
         values: [20..80, 91..96, 96..101],
@@ -42,6 +44,7 @@ pub(super) static RULES: [Rule; 4] = [
     },
     Rule {
         name: "memory-low",
+        script: include_str!("../../../../../library/templates/memory-low.tick"),
         line: "mem,TAGS available_percent=VALUE,available=1i",
         id_suffix: "",
         values: [20..80, 5..10, 0..5],
@@ -50,6 +53,7 @@ pub(super) static RULES: [Rule; 4] = [
     },
     Rule {
         name: "cpu-high",
+        script: include_str!("../../../../../library/templates/cpu-high.tick"),
         line: "cpu,TAGS,cpu=cpu-total usage_idle=VALUE",
         id_suffix: ":cpu-total",
         values: [20..80, 0..10, 0..0],
@@ -59,6 +63,7 @@ pub(super) static RULES: [Rule; 4] = [
     // It notices a silent host within two intervals. Its trouble is that there is no point.
     Rule {
         name: "host-down",
+        script: include_str!("../../../../../library/templates/host-down.tick"),
         line: "system,TAGS load1=VALUE",
         id_suffix: "",
         values: [0..1, 0..0, 0..1],

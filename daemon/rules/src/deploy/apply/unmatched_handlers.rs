@@ -35,7 +35,7 @@ fn note(task: &str, plan: &Plan, handler: &HandlerSpec) -> Option<String> {
         HandlerMatch::Matchers(texts) => needed_by_matchers(texts, task, &possible)?,
         HandlerMatch::Lambda(text) => needed_by_lambda(text, task, &possible)?,
     };
-    let missing = Vec::from_iter(missing.iter().map(|name| format!("'{name}'"))).join(", ");
+    let missing = missing.iter().map(|name| format!("'{name}'")).collect::<Vec<_>>().join(", ");
     Some(format!(
         "task {task}: handler {} of topic {} can never match its alerts, because a query returns \
          only the tags that it is grouped by: add {missing} to groupBy",

@@ -40,7 +40,7 @@ impl Evaluator {
         let gained = active.map(|state| state.origin.gained_tags.clone());
         let active = active.map(|state| (state.level, out.plausible(state.time)));
         if let Some((topic, state)) = outdated.zip(state) {
-            out.effect(Effect::Restore { topic, id, state });
+            out.effect(Effect::Restore { topic, id, state: Box::new(state) });
         }
         if let Some(gained) = gained {
             slot.get_or_insert_with(|| self.new_state(point, out.now())).gained = gained;
@@ -97,7 +97,7 @@ impl Evaluator {
             out.effect(Effect::Restore {
                 topic: topic.clone(),
                 id: id.clone(),
-                state: state.clone(),
+                state: Box::new(state.clone()),
             });
         }
         Some(state)
