@@ -27,13 +27,13 @@ RULE = """stream
         .topic('alerts')
 """
 # Four branches, of which one fails and one is pending.
-WIDE_RULE = """var {long} = '{long}'
+WIDE_RULE = f"""var {LONG} = '{LONG}'
 var points = stream|from().measurement('long').groupBy(*)
-points|alert().id('{long}/{{{{ .Group }}}}').crit(lambda: "value" > 2).warn(lambda: "value" > 1).topic('{long}')
-points|alert().id('pending{long}').crit(lambda: "value" > 2).for(1h).topic('{long}')
-points|eval(lambda: "{long}" + 1).as('x')|log()
+points|alert().id('{LONG}/{{{{ .Group }}}}').crit(lambda: "value" > 2).warn(lambda: "value" > 1).topic('{LONG}')
+points|alert().id('pending{LONG}').crit(lambda: "value" > 2).for(1h).topic('{LONG}')
+points|eval(lambda: "{LONG}" + 1).as('x')|log()
 points|where(lambda: FALSE)|log()
-""".format(long=LONG)
+"""
 POINTS = [
     *('disk,host=%s,team=db value=3' % host for host in ['db*', 'db1', r'db\ 2']),
     *('disk,host=%s value=2' % host for host in ['spare1', 'spare2']),
