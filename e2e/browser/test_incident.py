@@ -238,6 +238,8 @@ def test_the_incidents_of_the_last_day_name_the_rules_that_paged_most(world, bro
     expect(page.locator('.row')).to_have_count(2)
     page.goto(world.page('one') + 'ui/incidents?since=1h')
     expect(page.locator('.row')).to_have_count(3)
+    page.goto(world.page('one') + 'ui/incidents?match=level!=OK')
+    expect(page.locator('.row')).to_contain_text(['db-2', 'firing for', 'lasted', 'Load of', 'Load of'])
 
 
 def test_without_influxdb_the_values_outlive_the_recovery_and_a_restart(programs, browser):

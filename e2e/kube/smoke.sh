@@ -146,7 +146,7 @@ resources() {
         resource team Task nosy '{template: limit, vars: {limit: 5}, dbrps: [{db: private}]}' &&
         resource team Task writer '{script: "stream|from()|influxDBOut()", dbrps: [{db: smoke}]}' &&
         resource $ns Handler thief '{topic: none, kind: post, options: {url: {secretKeyRef: {name: demo-cluster-keys, key: keys}}}}' &&
-        resource team Handler hook '{topic: load, kind: post, notify: {group-by: [], wait: 1s}, options: {url: {secretKeyRef: {name: hook, key: url}}}}' &&
+        resource team Handler hook '{topic: load, kind: post, match: [level=CRITICAL], notify: {group-by: [], wait: 1s}, options: {url: {secretKeyRef: {name: hook, key: url}}}}' &&
         resource $ns Task load '{template: limit, vars: {limit: 50}, dbrps: [{db: smoke}]}' &&
         resource $ns Task hot '{template: limit, vars: {limit: 50}, dbrps: [{db: smoke}]}' &&
         resource $ns Template limit '{script: "var limit float\nstream|from().measurement('"'l'"')|alert().crit(lambda: \"v\" > limit).topic('"'load'"')"}' &&

@@ -144,8 +144,17 @@ impl Selector {
     }
 
     /// False if it matches no alert of this level.
-    pub(crate) fn allows_level(&self, level: Level) -> bool {
+    pub fn allows_level(&self, level: Level) -> bool {
         self.level.is_none_or(|own| own == level) && self.matchers.allow_level(level)
+    }
+
+    /// Selects the same alerts, whatever their level.
+    pub fn at_any_level(&self) -> Self {
+        let mut matchers = Matchers::default();
+        for matcher in self.matchers.iter().filter(|matcher| *matcher.field() != Field::Level) {
+            matchers.push(matcher.clone());
+        }
+        Self { matchers, level: None, ..self.clone() }
     }
 
     /// True if it has nothing but wildcards and exceptions such as `team!=db`, so that it matches

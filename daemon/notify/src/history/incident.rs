@@ -41,7 +41,7 @@ pub enum IncidentScope {
     Alert(Str),
     /// At least the alerts that the messages of a group can have.
     Group { topic: Str, id: Str },
-    /// Its level must be `None`, or incidents would lack records.
+    /// It must accept any level, or incidents would lack records.
     Selected(Selector),
 }
 

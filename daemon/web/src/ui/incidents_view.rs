@@ -57,7 +57,7 @@ pub(super) async fn show(app: AppState, params: Params) -> PageResult {
     let until = time_parameter(params.get("until"), now)?;
     let selector = parse_selector(&params)?;
     let query = IncidentQuery {
-        scope: IncidentScope::Selected(Selector { level: None, ..selector.clone() }),
+        scope: IncidentScope::Selected(selector.at_any_level()),
         // An incident that has ended in the range may have begun before it.
         since: since.minus(DAY),
         around: until.unwrap_or(now),
@@ -69,7 +69,7 @@ pub(super) async fn show(app: AppState, params: Params) -> PageResult {
     found.retain(|incident| {
         incident.levels().iter().any(|(time, _)| asked.contains(time))
             && incident.end() != Some(incident.start)
-            && selector.level.is_none_or(|level| level == incident.peak().level)
+            && selector.allows_level(incident.peak().level)
     });
     let listed = with_states(&app, found).await?;
 

@@ -13,8 +13,10 @@ use crate::operator::SYSTEM;
 
 const HOT: &str = r#"{dbrps: [{db: smoke}], script: "stream|from()|alert().crit(lambda: \"v\" > 9).topic('hot')"}"#;
 const TYPO: &str = r#"{dbrps: [{db: smoke}], script: "stream|from()|where(lambda: \"w\" > 9)"}"#;
-const CLOSED: &str = "{topic: hot, kind: tcp, options: {address: '127.0.0.1:1'}}";
-const FILE: &str = "{topic: hot, kind: log, options: {path: /tmp/alerts.log}}";
+const CLOSED: &str =
+    "{topic: hot, kind: tcp, match: [level=CRITICAL], options: {address: '127.0.0.1:1'}}";
+const FILE: &str =
+    "{topic: hot, kind: log, match: 'level() == CRITICAL', options: {path: /tmp/alerts.log}}";
 
 fn apply(namespace: &Namespace, kind: &str, name: &str, spec: &str) {
     must(namespace.apply(&format!(
