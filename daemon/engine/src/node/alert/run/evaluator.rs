@@ -173,7 +173,14 @@ impl Evaluator {
             return None;
         }
 
-        let duration = state.history.fire(change, time);
+        // Each member sees an inhibition end at another point. So an event that was inhibited keeps
+        // its time in the history, and with that its position, which is the same on all members.
+        let was_inhibited = !fires && level != published && self.rules.flapping.is_none();
+        let (duration, inhibited_at) = if was_inhibited {
+            (state.history.duration(time), Some(state.history.last()))
+        } else {
+            (state.history.fire(change, time), None)
+        };
         state.last_text = LastText::new(time, state.true_level());
         self.inhibit(state, level != Level::Ok);
         // If it never was true again, no one has heard of the alert that now ends.
@@ -183,7 +190,7 @@ impl Evaluator {
         }
         let body = self.body(state, duration, subject, out);
         let quiet = self.is_inhibited(state);
-        Some(self.fire(state, Body { quiet, ..body }, subject.point, out))
+        Some(self.fire(state, Body { quiet, ..body }, inhibited_at, subject.point, out))
     }
 
     fn record_values(&self, log: &mut ValueLog, level: Level, point: PointView<'_>, out: &Out<'_>) {
@@ -200,6 +207,7 @@ impl Evaluator {
         &mut self,
         state: &mut AlertState,
         body: Body,
+        inhibited_at: Option<Time>,
         point: PointView<'_>,
         out: &mut Out<'_>,
     ) -> Arc<Body> {
@@ -224,7 +232,7 @@ impl Evaluator {
             }
             return Arc::new(body);
         }
-        self.raise(body, out)
+        self.raise_at(inhibited_at.unwrap_or(body.time), body, out)
     }
 
     /// The anonymous topic, if there are inline handlers.

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use alert::{Body, ConditionValues, Data, Level, Position, Series, SeriesRow};
-use model::{Batch, Duration, Str, Tags};
+use model::{Batch, Duration, Str, Tags, Time};
 
 use super::{Evaluator, Subject};
 use crate::effect::Effect;
@@ -114,10 +114,14 @@ impl Evaluator {
     }
 
     /// Sends an event to the node's topics.
-    pub(super) fn raise(&mut self, mut body: Body, out: &mut Out<'_>) -> Arc<Body> {
+    pub(super) fn raise(&mut self, body: Body, out: &mut Out<'_>) -> Arc<Body> {
+        self.raise_at(body.time, body, out)
+    }
+
+    /// Like [`Self::raise`], for an event whose position may have an earlier time than its data.
+    pub(super) fn raise_at(&mut self, time: Time, mut body: Body, out: &mut Out<'_>) -> Arc<Body> {
         if self.topics().next().is_some() {
-            body.position =
-                self.positions.get_or_insert_default().next(&body.id, body.time, out.now());
+            body.position = self.positions.get_or_insert_default().next(&body.id, time, out.now());
         }
         let body = Arc::new(body);
         match &mut self.withheld {
