@@ -79,6 +79,7 @@ impl Events {
             let mut ranges =
                 withdrawn.get(&row_key(&event.topic, &event.body.id)).into_iter().flatten();
             if !ranges.any(|(end, range)| index < *end && range.contains(&event.body.position)) {
+                let event = self.refresh_restored(event);
                 self.dedup.add(self.now.elapsed, &event, &handler, None, &self.order);
             }
         }

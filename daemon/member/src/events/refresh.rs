@@ -65,6 +65,22 @@ impl Events {
         }
     }
 
+    /// A pending event from the journal, which has it as it was raised. If a silence has held it
+    /// back, it gets the reading of its alert's restored state.
+    pub(super) fn refresh_restored(&self, event: Arc<Event>) -> Arc<Event> {
+        let Some(state) = self.states.last_event(&event.topic, &event.body.id) else {
+            return event;
+        };
+        let has_dropped = state.body.level < event.body.level;
+        let of_lower_level = || has_dropped.then(|| Arc::new(Reading::from_body(&state.body)));
+        let Some(reading) = state.body.reading.clone().or_else(of_lower_level) else {
+            return event;
+        };
+        let now = self.now.wall;
+        let was_silenced = self.order.silences.end_for(&event, now, now).is_some();
+        notify::refresh_held(&event, was_silenced, &reading).map_or(event, Arc::new)
+    }
+
     /// Passes a reading to the event of this alert that a handler without `notify` still holds
     /// back, if there is one.
     pub(super) fn refresh_held(

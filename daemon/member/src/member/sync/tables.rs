@@ -107,10 +107,13 @@ impl Member {
         }
     }
 
-    pub(in crate::member) fn merge_rows(&mut self, from: MemberId, rows: SharedRows) {
+    pub(in crate::member) fn merge_rows(&mut self, from: MemberId, mut rows: SharedRows) {
         for (queue, position) in rows.positions {
             self.events.merge_position(from, queue, position);
         }
+        // Specs take effect in the order in which they were written. An edit of a silence relies on
+        // that: the new one must hold before the old one ends.
+        rows.specs.sort_by_key(|(_, state)| state.stamp);
         for (key, state) in rows.specs {
             self.merge_spec(&key, state);
         }
