@@ -18,8 +18,8 @@ pub struct AlertGroup {
     pub occasion: Occasion,
     /// True if the handler has its own template for the message.
     pub has_own_message: bool,
-    /// The alerts that are on, the worst first, and then those that have ended since the last
-    /// message.
+    /// The alerts that are on, the worst [trouble](GroupedAlert::trouble) first, and then those that
+    /// have ended since the last message.
     pub alerts: Vec<GroupedAlert>,
 }
 
@@ -64,6 +64,18 @@ impl GroupedAlert {
             acknowledged_by: None,
         }
     }
+
+    /// The level that its text is about. If the receiver already has a level that only `keepFor`
+    /// holds, that is the lower level that its conditions give.
+    pub fn trouble(&self) -> Level {
+        let Event { body, previous, .. } = &*self.event;
+        if self.is_recovering && *previous == body.level { body.true_level() } else { body.level }
+    }
+
+    /// True if it is still on, but none of its conditions is true.
+    pub fn is_repaired(&self) -> bool {
+        self.trouble() == Level::Ok && self.event.body.level != Level::Ok
+    }
 }
 
 impl AlertGroup {
@@ -77,6 +89,11 @@ impl AlertGroup {
             })
             .collect();
         pairs.join(",")
+    }
+
+    /// The highest level of its alerts.
+    pub fn level(&self) -> Level {
+        self.alerts.iter().map(|alert| alert.event.body.level).max().unwrap_or_default()
     }
 
     pub fn firing(&self) -> impl Iterator<Item = &GroupedAlert> + Clone {

@@ -107,7 +107,7 @@ impl Layout {
             (group.title(), group.alerts.iter().skip(1).collect())
         };
         let line = |alert: &&GroupedAlert| Link {
-            text: describe(alert, body.level),
+            text: describe(alert, group.alerts[0].trouble()),
             url: page.alert(&alert.event.body),
         };
         let rule = &body.data.task;
@@ -173,8 +173,11 @@ pub(crate) fn escape_markdown(text: &str) -> String {
 
 /// An alert in a list. Its level is named if it differs from that of the title.
 fn describe(alert: &GroupedAlert, title_level: Level) -> String {
-    let level = alert.event.body.level;
+    let level = alert.trouble();
     let text = fit(alert.text(), MAX_TEXT).replace('\n', " ") + &alert.notes_suffix();
+    if alert.is_repaired() {
+        return format!("Recovering: {text}");
+    }
     if level == title_level || mentions(&text, level.name()) {
         return text;
     }

@@ -29,7 +29,7 @@ impl GroupedAlert {
         if self.was_missed {
             notes.push("came and went".to_owned());
         }
-        if self.is_recovering {
+        if self.is_recovering && !self.is_repaired() {
             notes.push("recovering".to_owned());
         }
         if let Some(time) = self.text_from {
@@ -65,12 +65,16 @@ impl AlertGroup {
         title.line += &first.notes_suffix();
 
         let others = &self.alerts[1..];
-        let firing = others.iter().filter(|alert| alert.event.body.level != Level::Ok).count();
+        let firing = others.iter().filter(|alert| alert.trouble() != Level::Ok).count();
+        let repaired = others.iter().filter(|alert| alert.is_repaired()).count();
         let left = others.iter().filter(|alert| alert.has_left).count();
-        let more = if first.event.body.level == Level::Ok { "more " } else { "" };
+        let ended = others.len() - firing - repaired - left;
+        let more_if = |is_like_first| if is_like_first { "more " } else { "" };
+        let more = more_if(first.event.body.level == Level::Ok);
         for (count, more, one, several) in [
             (firing, "more ", "is firing", "are firing"),
-            (others.len() - firing - left, more, "has ended", "have ended"),
+            (repaired, more_if(first.is_repaired()), "is recovering", "are recovering"),
+            (ended, more, "has ended", "have ended"),
             (left, more, "no longer belongs here", "no longer belong here"),
         ] {
             if count > 0 {
@@ -99,6 +103,7 @@ impl AlertGroup {
         if let [alert] = &self.alerts[..]
             && self.occasion == Occasion::Change
             && alert.notes().is_empty()
+            && !alert.is_repaired()
         {
             return alert.event.body.message.clone();
         }
@@ -107,14 +112,16 @@ impl AlertGroup {
     }
 
     fn title_of(&self, text: &str) -> Title {
-        let first = &self.first().event;
-        let level = first.body.level;
+        let first = self.first();
+        let level = first.trouble();
         let (start, rest) = split(text);
         // Only other alerts have changed, so this must not read like a new page.
-        let is_known = self.alerts.len() > 1 && level != Level::Ok && first.previous == level;
+        let is_unchanged = first.event.previous == first.event.body.level;
+        let is_known = self.alerts.len() > 1 && level != Level::Ok && is_unchanged;
         let label = match (self.occasion, mentions(&start, level.name())) {
             // Its level only closes the incident here. The text has the true one.
-            _ if self.first().has_left => String::new(),
+            _ if first.has_left => String::new(),
+            _ if first.is_repaired() => "Recovering: ".to_owned(),
             (Occasion::Reminder, true) => "Reminder: ".to_owned(),
             (Occasion::Reminder, false) => format!("{level} (reminder): "),
             (Occasion::Escalation(_), true) => "Escalated: ".to_owned(),
@@ -198,19 +205,23 @@ mod tests {
     use model::{Duration, Time};
 
     use super::*;
-    use crate::{ConditionValues, Event, sample};
+    use crate::{ConditionValues, Event, Reading, sample};
 
     /// Each alert is its previous level, its level, a mark, and its message. `!` means that it
-    /// came and went, `~` that it is recovering, and `?` that its text is old.
+    /// came and went, `~` that it is recovering, and `?` that its text is old. `~W` means that its
+    /// conditions give WARNING.
     fn group(occasion: Occasion, alerts: &[&str]) -> AlertGroup {
         let alert = |text: &&str| {
             let (levels, message) = text.split_once(' ').expect("a message");
             let level = |at| Level::ALL["OIWC".find(&levels[at..=at]).expect("a level")];
             let body = Body { level: level(1), message: message.into(), ..sample::body() };
+            let true_level = if levels.len() > 3 { level(3) } else { Level::Ok };
+            let reading = Reading { level: true_level, ..Reading::from_body(&body) };
+            let body = Body { reading: levels.contains('~').then(|| Arc::new(reading)), ..body };
             let event = Event { previous: level(0), ..Event::new("t".into(), Arc::new(body)) };
             GroupedAlert {
                 was_missed: levels.ends_with('!'),
-                is_recovering: levels.ends_with('~'),
+                is_recovering: levels.contains('~'),
                 text_from: levels.ends_with('?').then_some(Time(0)),
                 ..GroupedAlert::new(Arc::new(event))
             }
@@ -236,6 +247,9 @@ mod tests {
             (escalation, &["OC a is down"], "CRITICAL (escalated): a is down"),
             (Change, &["OC a is down", "OW b", "OW c"], "CRITICAL: a is down; 2 more are firing"),
             (Change, &["CC a is down", "CO b"], "Still CRITICAL: a is down; 1 has ended"),
+            (Reminder, &["CC~W a is slow"], "WARNING (reminder): a is slow (recovering)"),
+            (Change, &["OW a is slow", "CC~ b"], "WARNING: a is slow; 1 is recovering"),
+            (Change, &["CC~ a is back", "CO b"], "Recovering: a is back; 1 has ended"),
             (Change, &["CO a is back", "CO b"], "OK: a is back; 1 more has ended"),
         ] {
             assert_eq!(group(occasion, alerts).title().line, expected);

@@ -109,12 +109,13 @@ pub(super) fn compose(facts: &Facts<'_>, policy: &Policy, group: &Group) -> Opti
             ..Event::clone(&line.event)
         }),
     };
-    let content = AlertGroup {
+    let mut content = AlertGroup {
         key: group.key.clone(),
         occasion: occasion(policy, group, &lines),
         has_own_message: policy.message.is_some(),
         alerts: lines.into_iter().map(listed).collect(),
     };
+    content.alerts.sort_by_key(|alert| Reverse(alert.trouble()));
     let first = &content.alerts[0].event;
     let mut event = match &content.key {
         None => Event { forced: None, ..Event::clone(first) },
@@ -300,7 +301,7 @@ fn summary(now: Time, id: &Str, key: &Tags, content: &AlertGroup) -> Body {
     let is_common =
         |(name, value): &&(Str, Str)| bodies().all(|body| body.data.tags.get(name) == Some(value));
     let mut body = Body::of_rows(id, "", now, Vec::new());
-    body.level = first.level;
+    body.level = content.level();
     body.duration = duration(now, content);
     let texts: Vec<&str> = bodies().take(DETAILED).map(|body| &*body.message).collect();
     body.details = Details::of_plain(&texts.join("\n"));

@@ -503,8 +503,13 @@ fn escalations_and_reminders_say_what_they_are() {
     }
     world.run_until(world.now);
     let texts: Vec<_> = world.messages.iter().map(|(_, event)| &*event.body.message).collect();
-    let labels = ["WARNING (escalated)", "WARNING (reminder)", "CRITICAL", "OK"];
-    assert_eq!(texts, labels.map(|label| format!("{label}: al for bay=a")));
+    let expected = [
+        "WARNING (escalated): al for bay=a (as of Thu 00:00 UTC)",
+        "WARNING (reminder): al for bay=a (as of Thu 00:00 UTC)",
+        "CRITICAL: al for bay=a",
+        "OK: al for bay=a",
+    ];
+    assert_eq!(texts, expected);
 }
 
 #[test]

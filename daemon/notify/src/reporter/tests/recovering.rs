@@ -51,3 +51,9 @@ fn a_fallback_sends_what_another_receiver_has_refused() {
     let steps = [other, "0s a1=C", "1m a1 reads O", "2m other refuses a1"];
     check(r#""notify": {"fallback": true}"#, &steps, &["2m a1=C~"]);
 }
+
+#[test]
+fn an_alert_that_is_repaired_follows_those_that_are_not() {
+    let steps = ["0s a1=C", "1m a1 reads O", "10m a2=W"];
+    check(BY_RACK, &steps, &["30s a1=C", "630s a2=W a1=C~"]);
+}
