@@ -113,6 +113,22 @@ impl Plan {
 
     /// True if no value is computed from data with different values of this tag.
     pub fn separates_by(&self, tag: &Str) -> bool {
+        let is_grouped = self.grouped_by(tag);
+        let mixes = |node: &&PlannedNode| self.remembers(node) || node.provides == Edge::Batch;
+        self.nodes.iter().filter(mixes).all(|node| is_grouped[node.id])
+    }
+
+    /// True if points with different values of this tag are known to belong to the same alert of
+    /// this node, because the tag is neither in its groups nor in its ids.
+    pub fn alert_ignores(&self, node: &str, tag: &Str) -> bool {
+        let Some(node) = self.node_named(node) else { return false };
+        let Some(alert) = node.get::<Alert>() else { return false };
+        let (template, ..) = alert.id_template();
+        !self.grouped_by(tag)[node.id] && !template.is_some_and(|id| may_read_tag(id, tag))
+    }
+
+    /// For each node: true if its groups may differ in this tag.
+    fn grouped_by(&self, tag: &Str) -> Vec<bool> {
         let mut is_grouped = vec![self.task_type() == TaskType::Batch];
         for node in &self.nodes[1..] {
             let of_from = node.get().and_then(FromDefinition::own_grouping);
@@ -122,8 +138,7 @@ impl Plan {
                 None => node.inputs.iter().all(|id| is_grouped[*id]),
             });
         }
-        let mixes = |node: &&PlannedNode| self.remembers(node) || node.provides == Edge::Batch;
-        self.nodes.iter().filter(mixes).all(|node| is_grouped[node.id])
+        is_grouped
     }
 
     /// For each node: true if its data is computed from all series of a group.
@@ -135,4 +150,11 @@ impl Plan {
         }
         combined
     }
+}
+
+/// A template that uses `.Tags` without a name may read any tag.
+fn may_read_tag(template: &str, tag: &str) -> bool {
+    let uses = template.split(".Tags").skip(1);
+    let mut names = uses.map(|rest| rest.trim_start().strip_prefix(['"', '.']));
+    names.any(|name| name.is_none_or(|name| name.starts_with(tag)))
 }

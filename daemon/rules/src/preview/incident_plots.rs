@@ -34,6 +34,10 @@ const PATIENCE: Elapsed = Elapsed::from_secs(2);
 /// How long a plot is reused if it has failed, or if its range reaches beyond the present.
 const MAX_AGE: Elapsed = Elapsed::from_secs(30);
 
+/// Up to this age, an expired plot is shown while the next one is made, so that an open page does
+/// not lose it.
+const MAX_SHOWN_AGE: Elapsed = Elapsed::from_mins(1);
+
 /// The number of plots that are kept. Each takes up to 8 KiB.
 const MAX_KEPT: usize = 200;
 
@@ -94,7 +98,7 @@ impl Plots {
     /// Returns the plot that is at hand, and the turn if the caller is to make a new one.
     fn look_up(&self, key: &Key) -> (Option<IncidentPlot>, Option<OwnedSemaphorePermit>) {
         let all = self.kept.lock();
-        let kept = all.get(key);
+        let kept = all.get(key).filter(|kept| kept.is_final || kept.made.elapsed() < MAX_SHOWN_AGE);
         let is_fresh = kept.is_some_and(|kept| kept.is_final || kept.made.elapsed() < MAX_AGE);
         let turn = if is_fresh { None } else { Arc::clone(&self.turn).try_acquire_owned().ok() };
         (kept.map(|kept| kept.plot.clone()), turn)
@@ -186,18 +190,20 @@ impl Job {
         let tags: Tags = request.tags.clone().into_iter().collect();
         let timeline = Timeline::of_group(plan, shown, &request.node, tags);
         let backtest = self.backtest(plan, &settings)?.with_timeline(timeline);
-        let reads = Reads::of([(plan, &*settings.dbrps)]).narrowed(&series(plan, &request.tags));
+        let reads = Reads::of([(plan, &*settings.dbrps)]).narrowed(&series(plan, request));
         let tally = runtime.block_on(self.feed(&reads, vec![backtest]))?.pop();
         Ok(tally.and_then(|tally| tally.timeline).expect("the backtest has a timeline"))
     }
 }
 
-/// The values of tags that all points behind an alert with these tags have.
-fn series(plan: &Plan, tags: &BTreeMap<Str, Str>) -> engine::TagFilter {
+/// The values of tags that all points behind an alert have. Its other tags may change while it
+/// fires, as `mode` does when a full disk becomes read-only.
+fn series(plan: &Plan, PlotRequest { node, tags, .. }: &PlotRequest) -> engine::TagFilter {
     // A node may have set a tag that the stored points lack.
     let sets_tags = plan.alert_paths().flat_map(|path| path.before).any(|node| node.sets_tags);
     let missing = sets_tags.then(Str::default);
-    let separating = tags.iter().filter(|(name, _)| plan.separates_by(name));
+    let separating =
+        tags.iter().filter(|(name, _)| plan.separates_by(name) && !plan.alert_ignores(node, name));
     let accepted = separating
         .map(|(name, value)| (name.clone(), missing.iter().chain([value]).cloned().collect()));
     accepted.collect()
@@ -214,6 +220,8 @@ fn shown_range(request: &PlotRequest, span: Duration, now: Time) -> (Time, Time)
 
 #[cfg(test)]
 mod tests {
+    use engine::{Definition, Functions};
+
     use super::*;
 
     fn minute(minute: i64) -> Time {
@@ -244,6 +252,36 @@ mod tests {
     }
 
     #[test]
+    fn a_plot_reads_the_series_of_its_alert_whatever_their_other_tags_are() {
+        let tags = [("host", "a"), ("mode", "rw"), ("path", "/")];
+        let tags = tags.map(|(name, value)| (Str::from(name), Str::from(value)));
+        for (script, node, expect) in [
+            (".groupBy('host', 'path')|alert()", "alert2", "host path"),
+            (".groupBy(*)|alert()", "alert2", "host mode path"),
+            (".groupBy('host')|derivative('v')|alert()", "alert3", "host"),
+            ("|groupBy('path')|alert()", "alert3", "path"),
+            (r#"|alert().id('{{ index .Tags "host" }}')"#, "alert2", "host"),
+            (".groupBy('host')|alert().id('{{ .Tags.path }}')", "alert2", "host path"),
+            ("|alert().id('{{ .Tags }}')", "alert2", "host mode path"),
+            // An edit has removed the node.
+            (".groupBy('host')|alert()", "alert9", "host mode path"),
+        ] {
+            let definition = Definition {
+                task_type: tick::TaskType::Stream,
+                vars: &BTreeMap::new(),
+                template: false,
+                functions: &Functions::new(),
+                deadman: None,
+            };
+            let plan = Plan::build(&format!("stream|from(){script}"), definition).expect("valid");
+            let request =
+                PlotRequest { node: node.into(), tags: tags.clone().into(), ..request(0, None) };
+            let names: Vec<_> = series(&plan, &request).tags().map(|(name, _)| name).collect();
+            assert_eq!(names.join(" "), expect, "{script}");
+        }
+    }
+
+    #[test]
     fn a_crowd_gets_one_turn_and_shares_its_result() {
         let plots = Plots::new();
         let key = |start| ("cpu".to_owned(), Time(0), request(start, None));
@@ -256,12 +294,15 @@ mod tests {
         assert!((1..100).all(|start| plots.look_up(&key(start)).1.is_none()));
         drop(turn);
 
-        for (age, is_final, is_made_again) in
-            [(Elapsed::ZERO, false, false), (MAX_AGE, false, true), (MAX_AGE, true, false)]
-        {
+        for (age, is_final, is_shown, is_made_again) in [
+            (Elapsed::ZERO, false, true, false),
+            (MAX_AGE, false, true, true),
+            (MAX_SHOWN_AGE, false, false, true),
+            (MAX_SHOWN_AGE, true, true, false),
+        ] {
             plots.keep(key(1), kept(age, is_final));
             let (plot, turn) = plots.look_up(&key(1));
-            assert_eq!((plot.is_some(), turn.is_some()), (true, is_made_again));
+            assert_eq!((plot.is_some(), turn.is_some()), (is_shown, is_made_again));
         }
 
         (2..1000).for_each(|start| plots.keep(key(start), kept(Elapsed::ZERO, true)));
