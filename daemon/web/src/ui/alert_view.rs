@@ -11,18 +11,19 @@ use app::App;
 use axum::Extension;
 use axum::body::Bytes;
 use axum::response::Redirect;
-use host::access::auth::permissions::{Caller, Needs};
+use host::access::auth::permissions::{Caller, Identity, Needs};
 use host::system::clock;
 use maud::{Markup, html};
 use model::Time;
 use notify::{Acknowledgement, AlertRecord};
 use rules::inspect::overview::{InspectionRequest, TaskInspection};
 use runtime::definition::TaskDefinition;
+use tokio::task::block_in_place;
 
 use self::story::Story;
 use self::timeline::timeline;
 use self::told::told;
-use self::values::{Values, read_plot};
+use self::values::{Values, has_no_numbers, read_plot};
 use super::incidents_view::{incident_address, time_parameter};
 use super::layout::{self, Tab, card, task_address};
 use super::level_strip::{DAY, strip};
@@ -45,12 +46,23 @@ pub(super) async fn show(app: AppState, caller: Extension<Caller>, params: Param
     let (inspection, plot) = tokio::join!(inspect(&app, &story), read_plot(&app, &story, task));
     let shows_script = caller.has(Needs::Api);
     let modified = task.map(|task| task.modified);
-    let values = Values { story: &story, plot, inspection: &inspection, modified, shows_script };
+    let has_no_numbers = !story.is_firing
+        && task.is_some_and(|task| block_in_place(|| has_no_numbers(&app, &story, task)));
+    let values = Values {
+        story: &story,
+        plot,
+        inspection: &inspection,
+        modified,
+        has_no_numbers,
+        shows_script,
+    };
+    // The button asks an anonymous reader to log in.
+    let may_explain = shows_script || matches!(caller.identity, Identity::Anonymous);
     let is_deadman = values.judged().is_some_and(|judged| judged.deadman_interval.is_some());
     let token = form::token_field(&app, &caller).await?;
-    let content = tokio::task::block_in_place(|| {
+    let content = block_in_place(|| {
         html! {
-            (heading(&app, &story, task.is_some(), &token))
+            (heading(&app, &story, task.is_some() && may_explain, &token))
             @if let Some(since) = inspection.no_data_since {
                 p #no-data .notice .warning { "No data since " (moment(since)) ", so this alert cannot recover." }
             }
@@ -131,7 +143,7 @@ fn last_day(story: &Story, task: Option<&TaskDefinition>) -> Option<Vec<(Time, L
     Some(changes)
 }
 
-fn heading(app: &App, story: &Story, has_task: bool, token: &Markup) -> Markup {
+fn heading(app: &App, story: &Story, offers_explain: bool, token: &Markup) -> Markup {
     let Story { alert, now, is_firing, .. } = story;
     let active = story.present.silences.iter().filter(|silence| silence.is_active(*now));
     let silence = active
@@ -151,7 +163,7 @@ fn heading(app: &App, story: &Story, has_task: bool, token: &Markup) -> Markup {
                 @if let Some(Ok(link)) = &link {
                     a #dashboard .button href=(cut(link, 4 * PARAGRAPH)) rel="noreferrer" { "Dashboard" }
                 }
-                @if has_task { a #why .button href=(explain_address(story)) { "Explain" } }
+                @if offers_explain { a #why .button href=(explain_address(story)) { "Explain" } }
                 @if *is_firing { (acknowledge_form(alert, story.acknowledgement().is_some(), token)) }
                 @if silence.is_none() {
                     a #silence .button .primary[*is_firing] href=(silence_address(alert)) { "Silence" }

@@ -1,12 +1,13 @@
 //! The values of an incident: from InfluxDB if there is one, and otherwise those that were kept.
 
+use alert::Level;
 use app::App;
 use engine::{JudgedField, JudgedValues};
 use maud::{Markup, html};
-use model::{Duration, Time};
+use model::{Duration, Str, Time};
 use notify::AlertRecord;
 use replay::{Plot, SLOTS, Timeline};
-use rules::inspect::overview::TaskInspection;
+use rules::inspect::overview::{TaskInspection, plan_with_vars};
 use rules::preview::incident_plots::{IncidentPlot, PlotRequest};
 use runtime::definition::TaskDefinition;
 
@@ -31,6 +32,21 @@ pub(super) async fn read_plot(
     Some(app.previews.plot(task?, request).await)
 }
 
+/// True if the event at the incident's peak shows that its conditions read only tags, and fields
+/// that are no numbers.
+pub(super) fn has_no_numbers(app: &App, story: &Story, task: &TaskDefinition) -> bool {
+    let AlertRecord { node, tags, fields, .. } = story.incident.peak();
+    let Ok((plan, _)) = plan_with_vars(&app.tasks, task) else { return false };
+    let Some(path) = plan.alert_paths().find(|path| path.alert.name == *node) else { return false };
+    let is_no_number =
+        |name: &Str| fields.get(name).map_or(tags.contains_key(name), |value| !value.is_number());
+    path.options
+        .conditions
+        .iter()
+        .flat_map(|(_, condition)| condition.references())
+        .all(is_no_number)
+}
+
 pub(super) struct Values<'a> {
     pub(super) story: &'a Story,
     pub(super) plot: Option<IncidentPlot>,
@@ -38,7 +54,9 @@ pub(super) struct Values<'a> {
     pub(super) inspection: &'a TaskInspection,
     /// When the task was last saved.
     pub(super) modified: Option<Time>,
-    /// True for a reader who may see the script, which an error can quote.
+    /// See [`has_no_numbers`].
+    pub(super) has_no_numbers: bool,
+    /// True for a reader who may see the script, which conditions and errors quote.
     pub(super) shows_script: bool,
 }
 
@@ -63,6 +81,7 @@ impl Values<'_> {
                     }
                 }
             },
+            _ if self.has_no_numbers && self.judged().is_none() => no_numbers(),
             _ => html! { (self.kept()) (self.why_no_plot()) },
         }
     }
@@ -70,11 +89,16 @@ impl Values<'_> {
     fn kept(&self) -> Markup {
         html! {
             @if let Some(JudgedValues { conditions, fields, .. }) = self.judged() {
-                @for field in fields { (plot(field)) }
-                @if fields.is_empty() { p .meta { "The conditions use no numeric field." } }
-                ul .legend .conditions {
-                    @for (level, condition) in conditions {
-                        li .(level_word(*level)) { (level.name()) " if " code { (cut(condition, LINE)) } }
+                @for field in fields {
+                    (plot(field))
+                    @if !self.shows_script { (limits(&field.thresholds)) }
+                }
+                @if fields.is_empty() { (no_numbers()) }
+                @if self.shows_script {
+                    ul .legend .conditions {
+                        @for (level, condition) in conditions {
+                            li .(level_word(*level)) { (level.name()) " if " code { (cut(condition, LINE)) } }
+                        }
                     }
                 }
             } @else if !self.story.is_firing {
@@ -103,6 +127,20 @@ impl Values<'_> {
     }
 }
 
+fn no_numbers() -> Markup {
+    html! { p .meta { "The conditions use no numeric field." } }
+}
+
+fn limits(thresholds: &[(Level, f64)]) -> Markup {
+    html! {
+        ul .legend .conditions {
+            @for (level, value) in thresholds.iter().take(MAX_THRESHOLDS) {
+                li .(level_word(*level)) { (level.name()) " " (short(*value)) }
+            }
+        }
+    }
+}
+
 /// One field with its limits. The bands are the levels that the history has.
 fn figure(story: &Story, timeline: &Timeline, plot: &Plot) -> Markup {
     let scale = Scale::enclosing(numbers(plot));
@@ -113,14 +151,7 @@ fn figure(story: &Story, timeline: &Timeline, plot: &Plot) -> Markup {
         format!("{field} over time, between {} and {}", short(lowest), short(highest));
     html! {
         figure .plot .course {
-            figcaption {
-                code { (field) }
-                ul .legend .conditions {
-                    @for (level, value) in plot.thresholds.iter().take(MAX_THRESHOLDS) {
-                        li .(level_word(*level)) { (level.name()) " " (short(*value)) }
-                    }
-                }
-            }
+            figcaption { code { (field) } (limits(&plot.thresholds)) }
             svg height=(HEIGHT) role="img" aria-label=(description) {
                 (bands(&timeline.levels_of(&story.levels())))
                 (scale.lines(&plot.thresholds))
