@@ -72,7 +72,7 @@ pub(super) fn error(error: &ApiError) -> Response {
     let title = error.status.canonical_reason().unwrap_or("Error");
     let content = html! {
         h1 { (title) }
-        p .notice .critical .sentence { (cut(&error.text, PARAGRAPH)) }
+        p .notice .critical .sentence .verbatim { (cut(&error.text, PARAGRAPH)) }
         p { a href="alerts" { "Back to the alerts" } }
     };
     result(title, &content)

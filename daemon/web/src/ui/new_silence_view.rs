@@ -85,7 +85,7 @@ pub(super) async fn preview(
         }
         blank_or_invalid => html! {
             @match blank_or_invalid {
-                Err(error) => p #invalid .notice .critical .sentence { (error.text) },
+                Err(error) => p #invalid .notice .critical .sentence .verbatim { (error.text) },
                 Ok(Draft { fit: Fit::Ended, .. }) => p #ended .notice {
                     "The alerts of this message have ended. You can still silence all alerts with their tags."
                 },

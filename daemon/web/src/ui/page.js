@@ -24,8 +24,8 @@ const HALF_A_YEAR = 182 * 86400000; // milliseconds; a moment that is further aw
 const WRITTEN_TIME = /\b(\d{4}-\d\d-\d\d)[T ](\d\d:\d\d:\d\d)(?:\.\d+)?(?:Z|([+-]\d\d):(\d\d)| ([+-]\d\d)(\d\d) (?:[A-Z]+|[+-]\d+))\b/g;
 // A time without a zone, as people type it into a field with `data-time`.
 const TYPED_TIME = /^\d{4}-\d\d-\d\d[T ]\d\d:\d\d(:\d\d)?$/;
-// Scripts, IDs and tags must stay as they are, because people copy them.
-const VERBATIM = "code, pre, textarea, option, noscript, .tag, .term, #lines";
+// Scripts, IDs, tags and the examples in errors must stay as they are, because people copy them.
+const VERBATIM = "code, pre, textarea, option, noscript, .tag, .term, .verbatim, #lines";
 
 let timer;
 
