@@ -65,7 +65,7 @@ mod tests {
         for (name, value, expect) in [
             ("since", "yesterday", "invalid time \"yesterday\""),
             ("until", "-1h", "invalid time"),
-            ("tag", "host", "expected NAME=PATTERN"),
+            ("tag", "host", "at column 5: expected one of =, !=, =~ and !~"),
             ("level", "bad", "unknown alert level 'bad'"),
             ("limit", "0", "expected 1 to 5000"),
             ("host", "a", "unknown parameter \"host\""),
