@@ -36,6 +36,18 @@ impl Call {
         ids.into_iter().map(|pattern| self.selector_with(&matchers, Some(pattern))).collect()
     }
 
+    /// Advice for a selector without results, if its ID may have been meant as a matcher, like
+    /// `k8s.io/name=x`. Trying that unasked could end all alerts, for the ID `http/code!=200`.
+    pub(crate) fn advice_on_id(&self, Selector { alert, .. }: &Selector) -> Option<String> {
+        let is_ambiguous =
+            self.arguments().contains(&&**alert) && Matchers::parse([&**alert]).is_ok();
+        is_ambiguous.then(|| {
+            format!(
+                "{alert} was taken for an alert ID. To select by that tag, write -tag '{alert}'.\n"
+            )
+        })
+    }
+
     fn selector_with(&self, matchers: &[&str], alert: Option<&str>) -> Result<Selector, Failure> {
         let flags = self.line.flags.iter().map(|(name, value)| (*name, value.as_str()));
         let matchers = matchers.iter().map(|matcher| ("match", *matcher));
@@ -70,11 +82,13 @@ pub(crate) async fn change_and_report(
 ) -> CommandResult {
     let mut changed = String::new();
     let mut unmatched = Vec::new();
+    let mut advice = String::new();
     for selector in call.selectors()? {
         selector.validate()?;
         let lines = change(&selector).await?;
         if lines.is_empty() {
             unmatched.push(selector.to_string());
+            advice.extend(call.advice_on_id(&selector));
         }
         changed += &lines;
     }
@@ -84,7 +98,7 @@ pub(crate) async fn change_and_report(
     let unmatched = unmatched.join(", or ");
     let error =
         format!("no alert that is {needed} matches {unmatched}: see `kapacitor list alerts`");
-    Err(format!("{error}\n{changed}").trim_end().to_owned().into())
+    Err(format!("{error}\n{advice}{changed}").trim_end().to_owned().into())
 }
 
 impl From<InvalidSelector> for Failure {

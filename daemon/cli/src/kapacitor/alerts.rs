@@ -49,8 +49,12 @@ async fn list(call: Call) -> CommandResult {
     let state = call.line.flag("state").map(str::parse).transpose().map_err(Failure::Usage)?;
     let client = call.client()?;
     let mut all = AlertList::default();
+    let mut advice = String::new();
     for selector in call.selectors()? {
         let found = client.alerts(&selector, state).await?;
+        if found.alerts.is_empty() {
+            advice.extend(call.advice_on_id(&selector));
+        }
         all.alerts.extend(found.alerts);
         all.incomplete |= found.incomplete;
     }
@@ -60,6 +64,7 @@ async fn list(call: Call) -> CommandResult {
         let columns = ["ID", "Level", "Since", "State", "Tags"].map(|title| left(title, 0));
         table::render(columns, all.alerts.iter().map(|alert| row(alert, &call.environment.zone)))
     });
+    output.note += &advice;
     if all.incomplete {
         output.note +=
             "Some alerts may be missing: there are too many, or a member did not respond.\n";

@@ -402,6 +402,26 @@ fn delete_alerts_prints_those_that_have_ended_or_are_forgotten() {
     assert_eq!((outcome.code, &*outcome.out), (0, "Ended web1\nForgot web2\n"), "{}", outcome.err);
 }
 
+#[test]
+fn an_id_that_matches_nothing_and_could_be_a_matcher_gets_advice() {
+    let fake = FakeMember::start(|request| {
+        let is_list = request.line.starts_with("GET");
+        let body = if is_list { r#"{"alerts":[],"incomplete":false}"# } else { r#"{"ended":[]}"# };
+        (200, "", body.to_owned())
+    });
+    for (words, code, is_advised) in [
+        ("list alerts k8s.io/name=x", 0, true),
+        ("delete alerts k8s.io/name=x", 1, true),
+        ("list alerts -tag k8s.io/name=x", 0, false),
+        ("list alerts -alert k8s.io/name=x", 0, false),
+        ("list alerts cpu/web1", 0, false),
+    ] {
+        let outcome = run_with(&fake, words, &[]);
+        let found = (outcome.code, outcome.err.contains("write -tag 'k8s.io/name=x'"));
+        assert_eq!(found, (code, is_advised), "{words}: {}", outcome.err);
+    }
+}
+
 /// Otherwise the task would silently use the defaults of its template.
 #[test]
 fn variables_without_a_type_are_not_ignored() {

@@ -191,6 +191,14 @@ mod tests {
         }
     }
 
+    /// `docs/silences.md` lists these.
+    #[test]
+    fn some_of_gos_syntax_is_refused() {
+        for source in [r"\Qa.b\E", r"\101", "a{"] {
+            assert!(Regex::compile(source).is_err(), "{source}");
+        }
+    }
+
     #[test]
     fn expressions_that_are_costly_to_compile_are_refused() {
         for (source, offset, reason) in [
