@@ -66,8 +66,6 @@ pub enum ExplainError {
     /// The task cannot be run on the data of the time that was asked for.
     #[error("cannot replay that time: {0}")]
     Replay(String),
-    #[error("the history did not respond")]
-    NoHistory,
     /// The member that runs the task could not be asked.
     #[error(transparent)]
     Task(#[from] TaskError),

@@ -6,8 +6,8 @@
 pub(crate) mod activity;
 pub(crate) mod incident;
 
-use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use alert::{Body, Level, head, text_of};
@@ -90,7 +90,7 @@ pub struct DeliveryRecord {
     /// The member that acted. Empty: the member that wrote the record.
     #[serde(default, skip_serializing_if = "str::is_empty")]
     pub member: Str,
-    /// The number of attempts by this member.
+    /// The number of attempts by the member that wrote the record.
     #[serde(default, skip_serializing_if = "is_default")]
     pub attempts: u32,
     #[serde(default, skip_serializing_if = "String::is_empty")]
@@ -155,6 +155,12 @@ impl DeliveryRecord {
     /// The id of the group in whose message the alert was sent.
     pub fn group(&self) -> Option<&str> {
         self.reason.strip_prefix(IN_GROUP)
+    }
+
+    /// True if the record comes from the sender's report, not from the sender. It stands in for the
+    /// sender's own record while that is not available.
+    pub fn is_second_hand(&self) -> bool {
+        self.state == DeliveryState::Sent && self.attempts == 0 && !self.member.is_empty()
     }
 
     fn is_end(&self) -> bool {
@@ -230,8 +236,14 @@ impl AlertRecord {
         for new in deliveries {
             let is_same =
                 |old: &DeliveryRecord| old.topic == new.topic && old.handler == new.handler;
+            if new.is_second_hand() && self.sent().any(is_same) {
+                continue;
+            }
             if new.is_end() {
-                self.deliveries.retain(|old| old.is_end() || !is_same(old));
+                let is_obsolete = |old: &DeliveryRecord| {
+                    !old.is_end() || (old.is_second_hand() && new.state == DeliveryState::Sent)
+                };
+                self.deliveries.retain(|old| !(is_same(old) && is_obsolete(old)));
                 self.deliveries.push(new);
                 continue;
             }
@@ -336,7 +348,29 @@ impl History {
         }
         let mut history: Vec<AlertRecord> = found.into_values().collect();
         history.sort_by_key(|record| record.raised);
+        count_messages_once(&mut history);
         Self { history, more, unanswered: Vec::new() }
+    }
+}
+
+/// A member that has missed the first event of a level records its message under a later event
+/// than the sender does. That must not look like a second message.
+fn count_messages_once(history: &mut [AlertRecord]) {
+    let message = |id: &Str, sent: &DeliveryRecord| {
+        (sent.at, id.clone(), sent.topic.clone(), sent.handler.clone())
+    };
+    let mut known = BTreeSet::new();
+    for record in &*history {
+        let first_hand = record.sent().filter(|sent| !sent.is_second_hand());
+        known.extend(first_hand.map(|sent| message(&record.id, sent)));
+    }
+    for AlertRecord { id, deliveries, .. } in history {
+        for sent in deliveries.iter_mut().filter(|delivery| delivery.is_second_hand()) {
+            if !known.insert(message(id, sent)) {
+                sent.state = DeliveryState::Unchanged;
+                sent.reason.clear();
+            }
+        }
     }
 }
 
@@ -400,6 +434,25 @@ mod tests {
                     "{of_one:?} {of_another:?}"
                 );
             }
+        }
+    }
+
+    #[test]
+    fn a_second_hand_record_only_stands_in_for_that_of_the_sender() {
+        use DeliveryState::{Refused, Unchanged};
+        let own = |state| record(1, &[("a", state, 3)]);
+        let heard = |time| {
+            let mut record = record(time, &[("a", Sent, 3)]);
+            record.deliveries[0].member = "sender".into();
+            record
+        };
+        for (records, expect) in [
+            (vec![own(Waiting), heard(1), heard(1)], vec![(1, vec![Sent])]),
+            (vec![heard(1), own(Sent), heard(1)], vec![(1, vec![Sent])]),
+            (vec![heard(1), own(Refused)], vec![(1, vec![Sent, Refused])]),
+            (vec![own(Sent), heard(2)], vec![(1, vec![Sent]), (2, vec![Unchanged])]),
+        ] {
+            assert_eq!(found(&query(), &records), expect, "{records:?}");
         }
     }
 

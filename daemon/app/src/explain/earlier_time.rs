@@ -1,24 +1,31 @@
 //! Explains an earlier time. A replay of the data in InfluxDB shows what the rule makes of it, and
 //! the history shows what was really sent: today's handlers and silences cannot tell that.
 
+use std::collections::BTreeMap;
+use std::slice;
+
 use alert::{AnonymousTopic, Level};
 use client::explain::{Cause, Explanation, Step, Verdict};
 use engine::{AlertPath, tags_agree};
 use futures::future::try_join_all;
+use member::Member;
 use model::{Duration, Time};
-use notify::{AlertRecord, DeliveryRecord, DeliveryState, Field, HistoryQuery, Matcher, Selector};
+use notify::{
+    AlertRecord, DeliveryRecord, DeliveryState, Field, HistoryQuery, Incident, Matcher, Selector,
+    WaitReason,
+};
 use rules::inspect::series_state::SeriesState;
 use runtime::definition::TaskKind;
 use tokio::task::block_in_place;
 use tokio::time::timeout;
 
-use super::handlers::{self, CLOCK_MARGIN};
+use super::handlers::{self, CLOCK_MARGIN, NOT_KNOWN};
 use super::rule::{self, Sources, Story};
 use super::sample::Samples;
 use super::task_copy::{REPLAYS, TaskCopy, Trace};
 use super::words::{self, TOO_SLOW, sentence, time};
 use super::{ExplainError, ExplainResult};
-use super::{Inquiry, only, points, queries, ranking};
+use super::{Inquiry, incident, only, points, queries, ranking};
 use crate::App;
 use crate::status::history;
 
@@ -159,16 +166,30 @@ async fn last_change(
 /// Adds a step for each handler, and returns a sentence about each one that matched.
 pub(super) async fn deliveries(
     app: &App,
-    AlertRecord { task, id, level, raised, .. }: &AlertRecord,
+    change: &AlertRecord,
     at: Time,
     steps: &mut Vec<Step>,
 ) -> ExplainResult<Verdict> {
-    let recorded = handlers::recorded(app, task, id, *level, *raised..at.max(*raised)).await;
-    let recorded = recorded.ok_or(ExplainError::NoHistory)?;
+    let found = incident::read_records(app, &change.task, &change.id, Some(change.time)).await?;
+    let incidents = Incident::split(found.history);
+    let events = incident::events_of_level(&incidents, change).unwrap_or(slice::from_ref(change));
+    let earlier = events.iter().filter(|event| event.raised <= at.max(events[0].raised));
+    let recorded = handlers::latest_outcomes(earlier.rev().cloned());
+
+    // Only the alert's current level can still be waiting.
+    let is_current = incidents.last().map(Incident::last) == events.last();
+    let names: Vec<_> = recorded.keys().filter(|_| is_current).cloned().collect();
+    let id = change.id.clone();
+    let look = move |member: &Member| -> BTreeMap<_, _> {
+        let waits = |name| member.wait_reason(&name, &id).map(|reason| (name, reason));
+        names.into_iter().filter_map(waits).collect()
+    };
+    let waits = app.member.look(look).await?;
+
     let mut worst = Cause::NoHandler;
     let mut sentences = Vec::new();
     for (name, record) in recorded {
-        let (cause, result) = outcome(&record);
+        let (cause, result) = outcome(&record, waits.get(&name));
         let (place, subject) = match &*name.handler {
             "" => ("Topic", name.topic.to_string()),
             handler if AnonymousTopic::is(&name.topic) => ("Handler", handler.to_owned()),
@@ -183,10 +204,15 @@ pub(super) async fn deliveries(
     if sentences.is_empty() {
         sentences.push("Not sent: no handler matched it.".to_owned());
     }
+    if !found.unanswered.is_empty() {
+        let members = found.unanswered.join(", ");
+        sentences.push(format!("No response from {members}: some deliveries may be missing."));
+    }
     Ok(worst.because(sentences.join(" ")))
 }
 
-fn outcome(record: &DeliveryRecord) -> (Cause, String) {
+/// `waits` is set if the handler is holding the event back right now.
+fn outcome(record: &DeliveryRecord, waits: Option<&WaitReason>) -> (Cause, String) {
     if let Some(attempt) = handlers::attempt(record) {
         return attempt;
     }
@@ -197,10 +223,27 @@ fn outcome(record: &DeliveryRecord) -> (Cause, String) {
         DeliveryState::Silenced => (Cause::Silenced, "silenced"),
         DeliveryState::Inhibited => (Cause::Inhibited, "inhibited"),
         DeliveryState::Unchanged => (Cause::Waiting, "had nothing new to send"),
-        _ => (Cause::Waiting, "held it back"),
+        _ => {
+            let held = waits.map(|reason| format!("holds it back ({reason})"));
+            return (Cause::Waiting, held.unwrap_or_else(|| NOT_KNOWN.to_owned()));
+        }
     };
     match &*record.reason {
         "" => (cause, result.to_owned()),
         reason => (cause, format!("{result} ({reason})")),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_record_of_waiting_is_believed_only_while_the_handler_waits() {
+        let waiting = DeliveryRecord::new(&"t".into(), "h".into(), DeliveryState::Waiting, Time(0));
+        let record = DeliveryRecord { reason: "an old reason".to_owned(), ..waiting };
+        let reason = WaitReason::Recovering;
+        assert_eq!(outcome(&record, Some(&reason)).1, format!("holds it back ({reason})"));
+        assert_eq!(outcome(&record, None).1, NOT_KNOWN);
     }
 }

@@ -11,7 +11,8 @@ use host::system::clock;
 use member::Member;
 use model::{Duration, Str, Time};
 use notify::{
-    DeliveryRecord, DeliveryState, Handler, HistoryQuery, Selector, Silences, WaitReason,
+    AlertRecord, DeliveryRecord, DeliveryState, Handler, HistoryQuery, Selector, Silences,
+    WaitReason,
 };
 use tokio::time::timeout;
 
@@ -29,6 +30,9 @@ pub(super) const CLOCK_MARGIN: Duration = Duration::from_secs(600);
 
 /// The number of an alert's last events that are read.
 const LAST_EVENTS: usize = 10;
+
+/// The result of a delivery that no longer waits, but has no recorded outcome.
+pub(super) const NOT_KNOWN: &str = "no delivery is recorded, so whether it was sent is not known";
 
 /// What the history says about the current level of an alert at each handler.
 pub(super) type Deliveries = BTreeMap<HandlerName, DeliveryRecord>;
@@ -54,14 +58,13 @@ pub(super) async fn deliveries(
 }
 
 /// The deliveries of an alert that has this level at the end of a time range.
-pub(super) async fn recorded(
+async fn recorded(
     app: &App,
     task: &str,
     id: &Str,
     level: Level,
     Range { start: since, end: until }: Range<Time>,
 ) -> Option<Deliveries> {
-    let mut deliveries = Deliveries::new();
     let selector = Selector { task: task.to_owned(), alert: id.to_string(), ..Selector::default() };
     let query = HistoryQuery { since, until, selector, changes_only: false, limit: LAST_EVENTS };
     let read = async {
@@ -78,13 +81,20 @@ pub(super) async fn recorded(
     };
     let records = read.await?;
     let own = records.into_iter().rev().filter(|record| record.id == *id);
+    Some(latest_outcomes(own.take_while(|record| record.level == level)))
+}
+
+/// `records` are the events of one level, newest first.
+pub(super) fn latest_outcomes(records: impl Iterator<Item = AlertRecord>) -> Deliveries {
+    let mut deliveries = Deliveries::new();
     let is_telling = |delivery: &DeliveryRecord| {
         !matches!(
             delivery.state,
             DeliveryState::Unchanged | DeliveryState::Filtered | DeliveryState::Waiting
         )
     };
-    for record in own.take_while(|record| record.level == level) {
+    for mut record in records {
+        record.deliveries.sort_by_key(|delivery| delivery.state);
         for delivery in record.deliveries.into_iter().rev() {
             let name =
                 HandlerName { topic: delivery.topic.clone(), handler: delivery.handler.clone() };
@@ -93,7 +103,7 @@ pub(super) async fn recorded(
             }
         }
     }
-    Some(deliveries)
+    deliveries
 }
 
 /// Adds the steps after the alert node, and completes the verdict of an alert that is on.
@@ -180,7 +190,9 @@ fn last_recovery(inquiry: &Inquiry<'_>, story: &Story<'_>, alerts: &AlertSnapsho
             && tags_agree(&alert.origin.tags, story.group)
     })?;
     let at = time(alert.since);
-    let result = format!("recovered at {at}: see `kapacitor explain '{}'`", alert.id);
+    let verb =
+        if words::why_ended(&alert.id, &alert.message).is_some() { "ended" } else { "recovered" };
+    let result = format!("{verb} at {at}: see `kapacitor explain '{}'`", alert.id);
     Some(Step::new("earlier", &*alert.id, result))
 }
 
@@ -266,9 +278,10 @@ fn outcome(route: &Route, record: Option<&DeliveryRecord>, is_on: bool) -> (Opti
             waiting(format!("adds it to a summary in topic {targets}"))
         }
         _ if !is_on => waiting(plan_of(handler)),
-        (_, Some(DeliveryState::Waiting | DeliveryState::Silenced)) => {
-            waiting("about to be sent".to_owned())
-        }
+        // A handler with `notify` has a reason for as long as its message is still to come.
+        (_, Some(DeliveryState::Waiting | DeliveryState::Silenced)) => waiting(
+            if handler.policy().is_some() { NOT_KNOWN } else { "about to be sent" }.to_owned(),
+        ),
         (_, Some(_)) if is_fallback => (None, "a fallback, and another handler has it".to_owned()),
         (_, Some(DeliveryState::Filtered)) => {
             (None, "did not match when the alert was raised".to_owned())

@@ -3,7 +3,7 @@
 use alert::Level;
 use host::system::clock;
 use model::Time;
-use notify::{AlertRecord, Incident, IncidentQuery, IncidentScope};
+use notify::{AlertRecord, History, Incident, IncidentQuery, IncidentScope};
 
 use super::{ExplainResult, words};
 use crate::App;
@@ -27,6 +27,16 @@ pub(super) async fn read(
     id: &str,
     at: Option<Time>,
 ) -> ExplainResult<Vec<Incident>> {
+    Ok(Incident::split(read_records(app, task, id, at).await?.history))
+}
+
+/// The records that [`read`] divides into incidents.
+pub(super) async fn read_records(
+    app: &App,
+    task: &str,
+    id: &str,
+    at: Option<Time>,
+) -> ExplainResult<History> {
     let query = IncidentQuery {
         scope: IncidentScope::Alert(id.into()),
         since: Time(i64::MIN),
@@ -35,7 +45,18 @@ pub(super) async fn read(
     };
     let (mut found, _) = incidents::read(app, query).await?;
     found.history.retain(|record| task.is_empty() || *record.task == *task);
-    Ok(Incident::split(found.history))
+    Ok(found)
+}
+
+/// The events of the level that began with `change`. They are found by their order, because each
+/// member has raised them at another time.
+pub(super) fn events_of_level<'a>(
+    incidents: &'a [Incident],
+    change: &AlertRecord,
+) -> Option<&'a [AlertRecord]> {
+    let all = incidents.iter().map(Incident::records);
+    let mut runs = all.flat_map(|records| records.chunk_by(|one, next| one.level == next.level));
+    runs.rfind(|run| run[0].key() <= change.key()).filter(|run| run[0].level == change.level)
 }
 
 impl IncidentAt {
@@ -119,6 +140,23 @@ pub(super) mod tests {
             deliveries: Vec::new(),
         };
         Incident::split(changes.iter().map(record).collect())
+    }
+
+    #[test]
+    fn the_events_of_a_level_do_not_depend_on_when_they_were_raised() {
+        let changes = [(10, Critical), (11, Critical), (12, Ok), (13, Critical)];
+        let late = incidents(&changes, 5);
+        for (change, expected) in [
+            ((10, Critical), Some(vec![second(10), second(11)])),
+            ((13, Critical), Some(vec![second(13)])),
+            ((9, Critical), None),
+            ((11, Warning), None),
+        ] {
+            let early = incidents(&[change], 0);
+            let found = events_of_level(&late, early[0].first());
+            let times = found.map(|run| run.iter().map(|record| record.time).collect::<Vec<_>>());
+            assert_eq!(times, expected, "{change:?}");
+        }
     }
 
     #[test]

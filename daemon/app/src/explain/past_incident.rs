@@ -1,8 +1,8 @@
 //! Explains an incident from the history. That works without InfluxDB, and without the task.
 
 use client::explain::{Explanation, SeriesExplanation, Step};
-use host::system::clock;
-use model::{Duration, Tags};
+use model::{Tags, Time};
+use notify::AlertRecord;
 use runtime::definition::TaskDefinition;
 
 use super::incident::IncidentAt;
@@ -35,11 +35,8 @@ pub(super) async fn explain(
         steps.push(Step::new("history", &*change.id, result));
     }
 
-    let until = next.map_or(clock::now(), |next| next.raised.minus(Duration(1)));
-    let sent = earlier_time::deliveries(app, rise, until, &mut steps).await?;
-    let end = incident.recovery().map(|recovery| {
-        format!(", and recovered {} later", length(recovery.raised.since(rise.raised)))
-    });
+    let sent = earlier_time::deliveries(app, rise, Time(i64::MAX), &mut steps).await?;
+    let end = incident.recovery().map(|recovery| describe_end(rise, recovery));
     let why = look_back::why_paged(app, task, incident, past).await?;
     let verdict = sent.cause.because(format!(
         "It became {} at {}{}. {} {why}",
@@ -50,4 +47,36 @@ pub(super) async fn explain(
     ));
     let series = SeriesExplanation { tags: words::tags(series), steps, verdict: verdict.clone() };
     Ok(Explanation { series: vec![series], ..only(&rise.task, verdict) })
+}
+
+/// Continues the sentence about the rise.
+fn describe_end(rise: &AlertRecord, end: &AlertRecord) -> String {
+    let later = length(end.raised.since(rise.raised));
+    match words::why_ended(&end.id, &end.message) {
+        Some(why) => format!(", and ended {later} later: {}", why.trim_end_matches('.')),
+        None if end.ends.is_some() => format!(", and was ended {later} later"),
+        None => format!(", and recovered {later} later"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use alert::Level::{Critical, Ok};
+
+    use super::*;
+    use crate::explain::incident::tests::incidents;
+
+    #[test]
+    fn an_alert_that_was_ended_has_not_recovered() {
+        let incident = incidents(&[(10, Critical), (12, Ok)], 0).remove(0);
+        for (message, ends, expected) in [
+            ("a is OK", None, ", and recovered 2s later"),
+            ("a has ended: ann ended it", Some(0), ", and ended 2s later: ann ended it"),
+            ("a has ended: it has had no data", None, ", and ended 2s later: it has had no data"),
+            ("", Some(0), ", and was ended 2s later"),
+        ] {
+            let end = AlertRecord { message: message.into(), ends, ..incident.last().clone() };
+            assert_eq!(describe_end(incident.first(), &end), expected);
+        }
+    }
 }

@@ -1,14 +1,54 @@
 //! Produces the records for the alert history.
+//!
+//! The sender records the outcome of a delivery. The other members record what they learn of it, so
+//! that the history stays true without the sender.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use alert::{Event, Position};
+use alert::{Event, GroupKey, HandlerName, Level, Position, Report};
 use dedup::{PendingEvent, QueueId};
 use model::{MemberId, Str};
 use notify::{Activity, AlertUpdate, DeliveryRecord, DeliveryState, End, Finished};
 
 use super::{Effect, Events};
 use crate::output::Output;
+
+/// Maximum number of alerts in [`WaitingEvents`], over all handlers. Beyond it, all are forgotten,
+/// and only their senders record their messages.
+const MAX_WAITING: usize = 100_000;
+
+/// The events that this member has recorded as waiting at a handler with `notify`: for each alert,
+/// the latest one of each level.
+#[derive(Default)]
+pub(super) struct WaitingEvents(BTreeMap<(HandlerName, Str), Vec<Event>>);
+
+impl WaitingEvents {
+    fn add(&mut self, handler: HandlerName, event: &Event) {
+        if self.0.len() >= MAX_WAITING {
+            self.0.clear();
+        }
+        let events = self.0.entry((handler, event.body.id.clone())).or_default();
+        events.retain(|known| known.body.level != event.body.level);
+        events.reserve_exact(1);
+        events.push(event.clone());
+    }
+
+    /// Removes and returns the events of an alert up to a position.
+    fn take(&mut self, handler: HandlerName, id: &Str, to: Position) -> Vec<Event> {
+        let key = (handler, id.clone());
+        let Some(events) = self.0.get_mut(&key) else { return Vec::new() };
+        let taken = events.extract_if(.., |event| event.body.position <= to).collect();
+        if events.is_empty() {
+            self.0.remove(&key);
+        }
+        taken
+    }
+
+    pub(super) fn remove_handler(&mut self, name: &HandlerName) {
+        self.0.retain(|(handler, _), _| handler != name);
+    }
+}
 
 impl Events {
     /// Records an event raised here, with its first state at each handler.
@@ -23,7 +63,59 @@ impl Events {
         if deliveries.is_empty() {
             deliveries.push(self.new_record(event, "".into(), DeliveryState::Unhandled));
         }
+        let sent: Vec<_> =
+            deliveries.iter().filter_map(|first| self.follow_message(event, first)).collect();
         self.effects.push_back(update(event, true, deliveries));
+        if !sent.is_empty() {
+            self.effects.push_back(update(event, false, sent));
+        }
+    }
+
+    /// Waits for the report about an event at a handler with `notify`. Returns a record if the
+    /// report has arrived before the event.
+    fn follow_message(&mut self, event: &Event, first: &DeliveryRecord) -> Option<DeliveryRecord> {
+        let name = HandlerName { topic: first.topic.clone(), handler: first.handler.clone() };
+        self.handlers.get(&name)?.policy()?;
+        if matches!(first.state, DeliveryState::Waiting | DeliveryState::Silenced) {
+            self.failing.waiting.add(name, event);
+            return None;
+        }
+        let key = GroupKey::of(&name.topic, &name.handler, &event.body.id);
+        let report = self.group_messages.reporter().report(key)?;
+        let is_listed = report.alert(&event.body.id)?.position == event.body.position;
+        self.second_hand_record(event, report).filter(|_| is_listed)
+    }
+
+    /// Records the waiting events that a new report shows to have been sent by another member.
+    pub(super) fn record_sent_by_other(&mut self, report: &Report) {
+        for alert in &report.alerts {
+            for event in self.failing.waiting.take(report.handler_name(), &alert.id, alert.position)
+            {
+                if let Some(record) = self.second_hand_record(&event, report) {
+                    self.record(&event, record);
+                }
+            }
+        }
+    }
+
+    /// Returns `None` unless the report proves that another member has sent the event.
+    fn second_hand_record(&self, event: &Event, report: &Report) -> Option<DeliveryRecord> {
+        let reported = report.alert(&event.body.id)?;
+        let has_level = reported.level == event.body.level;
+        let was_sent = if reported.position == event.body.position {
+            // A level that the handler does not match is reported as an end.
+            has_level || reported.level == Level::Ok
+        } else {
+            has_level && self.group_messages.reporter().is_cause(&report.handler_name(), event)
+        };
+        let (sender, at) = *report.senders.iter().max_by_key(|(_, at)| *at)?;
+        if !was_sent || report.is_uncertain || sender == self.me {
+            return None;
+        }
+
+        let record = self.new_record(event, report.handler.clone(), DeliveryState::Sent);
+        let record = DeliveryRecord { at, member: sender.to_string().into(), ..record };
+        Some(if report.group == event.body.id { record } else { record.in_group(&report.group) })
     }
 
     /// The first state of an event at a handler that matches it.
@@ -89,6 +181,11 @@ impl Events {
     }
 
     pub(super) fn record(&mut self, event: &Event, delivery: DeliveryRecord) {
+        if delivery.state == DeliveryState::Unchanged {
+            let name =
+                HandlerName { topic: event.topic.clone(), handler: delivery.handler.clone() };
+            self.failing.waiting.take(name, &event.body.id, event.body.position);
+        }
         self.effects.push_back(update(event, false, vec![delivery]));
     }
 

@@ -55,6 +55,28 @@ fn the_sender_records_the_outcome_and_the_others_record_the_sender() {
 }
 
 #[test]
+fn the_others_record_a_message_from_the_report_of_its_sender() {
+    for (notify, group) in [("{}", None), (r#"{"group-by": [], "wait": "1s"}"#, Some("cpu/h"))] {
+        let mut world = World::cluster(3);
+        let json = format!(
+            r#"{{"id": "h", "topic": "cpu", "kind": "post", "options": {{"url": "http://r"}}, "notify": {notify}}}"#
+        );
+        let spec = Arc::new(alert::HandlerSpec::from_json(json.as_bytes()).expect("JSON"));
+        world.command(1, Command::PutHandler { spec, create: true, file: None }).expect("valid");
+        world.run(5 * SECOND);
+        world.raise(&[0, 1, 2], "cpu", "a", 1);
+        world.run(60 * SECOND);
+        let sender = world.sent[0].0;
+        for n in 0..3 {
+            assert_eq!(recorded(&world, n), [Waiting, Sent], "{notify} on {n}");
+            let last = &world.nodes[n].history.last().expect("something").deliveries[0];
+            assert_eq!((last.is_second_hand(), last.group()), (n != sender, group));
+            assert!(n == sender || *last.member == member_id(sender).to_string());
+        }
+    }
+}
+
+#[test]
 fn a_delivery_is_no_longer_failing_once_it_is_silenced_or_its_handler_is_deleted() {
     let delete = Command::DeleteHandler { topic: "mem".into(), id: "h".into() };
     for (command, end) in [(delete, GivenUp), (silence_mem(), Silenced)] {

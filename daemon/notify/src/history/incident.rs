@@ -294,6 +294,24 @@ impl Incident {
         self.records.iter().flat_map(|record| record.sent().map(move |sent| (record, sent)))
     }
 
+    /// The deliveries of the trouble whose outcome the history lacks, one at most for each handler.
+    /// They may still be waiting, or the member that knows more is gone.
+    pub fn open_deliveries(&self) -> impl Iterator<Item = &DeliveryRecord> {
+        use DeliveryState::{Done, Filtered, Unchanged, Waiting};
+        let mut last = BTreeMap::new();
+        let firing = self.records.iter().filter(|record| record.level != Level::Ok);
+        for delivery in firing.flat_map(|record| &record.deliveries) {
+            let says_nothing =
+                matches!(delivery.state, Filtered | Unchanged) && delivery.reason.is_empty();
+            let known = last.entry((&delivery.topic, &delivery.handler)).or_insert(delivery);
+            // A level that another one has replaced before its message stays `Waiting`.
+            if !says_nothing && known.state != Done {
+                *known = delivery;
+            }
+        }
+        last.into_values().filter(|delivery| matches!(delivery.state, Waiting | Done))
+    }
+
     /// False if its events are known to have gone only to other topics.
     pub fn is_in(&self, topic: &str) -> bool {
         let mut recorded = self.records.iter().filter(|record| !record.deliveries.is_empty());

@@ -227,7 +227,7 @@ fn log(update: &AlertUpdate) {
             event_message = %body.message, "alert triggered"
         );
     }
-    for delivery in &update.deliveries {
+    for delivery in update.deliveries.iter().filter(|delivery| !delivery.is_second_hand()) {
         let DeliveryRecord { topic, handler, attempts, reason, .. } = delivery;
         macro_rules! line {
             ($severity:ident, $text:literal) => {

@@ -86,7 +86,6 @@ impl From<ExplainError> for ApiError {
                 Self::missing(error)
             }
             ExplainError::Replay(_) => Self::bad(error),
-            ExplainError::NoHistory => Self::unavailable(error),
             ExplainError::Task(error) => error.into(),
             ExplainError::Gone(gone) => gone.into(),
         }

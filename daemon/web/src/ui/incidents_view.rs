@@ -4,7 +4,7 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-use alert::{AnonymousTopic, Level};
+use alert::{AnonymousTopic, HandlerName, Level};
 use app::App;
 use app::status::incidents;
 use axum::Extension;
@@ -47,6 +47,8 @@ struct Listed {
     incident: Incident,
     topic: Str,
     is_firing: bool,
+    /// True if no message is recorded, but one may have been sent by a member that is gone.
+    may_have_paged: bool,
 }
 
 /// `GET /ui/incidents?since=24h&until=…&SELECTOR`
@@ -206,7 +208,7 @@ async fn with_states(app: &App, incidents: Vec<Incident>) -> PageResult<Vec<List
         let mut topics = incident.first().deliveries.iter().map(|delivery| &delivery.topic);
         let named = topics.clone().find(|topic| !AnonymousTopic::is(topic));
         let topic = named.or(topics.next()).cloned().unwrap_or_default();
-        Listed { incident, topic, is_firing: false }
+        Listed { incident, topic, is_firing: false, may_have_paged: false }
     };
     let mut all: Vec<_> = incidents.into_iter().rev().map(list).collect();
     let look = move |member: &Member| {
@@ -215,12 +217,23 @@ async fn with_states(app: &App, incidents: Vec<Incident>) -> PageResult<Vec<List
             let current = topics.alert(&listed.topic, &listed.incident.first().id);
             listed.is_firing = current.is_some_and(|alert| listed.incident.is_firing_as(&alert));
         }
+        for listed in &mut all {
+            listed.may_have_paged = listed.told().is_empty() && listed.lacks_outcome(member);
+        }
         all
     };
     Ok(app.member.look(look).await?)
 }
 
 impl Listed {
+    /// True if a delivery has no recorded outcome, and its handler is not holding it back.
+    fn lacks_outcome(&self, member: &Member) -> bool {
+        self.incident.open_deliveries().any(|open| {
+            let name = HandlerName { topic: open.topic.clone(), handler: open.handler.clone() };
+            !self.is_firing || member.wait_reason(&name, &self.incident.first().id).is_none()
+        })
+    }
+
     /// The handlers that have told someone of the trouble.
     fn told(&self) -> BTreeSet<&str> {
         let sent = self.incident.sent().filter(|(record, _)| record.level != Level::Ok);
@@ -255,10 +268,13 @@ fn bursts(listed: &[Listed]) -> Vec<Vec<&Listed>> {
 fn summary(listed: &[Listed], since: Time, until: Option<Time>) -> Markup {
     let paged = listed.iter().filter(|listed| !listed.told().is_empty()).count();
     let firing = listed.iter().filter(|listed| listed.is_firing).count();
+    let unknown = listed.iter().filter(|listed| listed.may_have_paged).count();
     html! {
         (count(listed.len(), "incident")) " since " (moment(since))
         @if let Some(until) = until { " until " (moment(until)) }
-        ". " (number(paged as u64)) " paged someone, " (number(firing as u64)) " still firing."
+        ". " (number(paged as u64)) " paged someone, "
+        @if unknown > 0 { (number(unknown as u64)) " may have, " }
+        (number(firing as u64)) " still firing."
     }
 }
 
@@ -300,7 +316,7 @@ fn ranking(listed: &[Listed], link: impl Fn(&str) -> String) -> Markup {
 }
 
 fn incident_row(listed: &Listed, now: Time) -> Markup {
-    let Listed { incident, topic, is_firing } = listed;
+    let Listed { incident, topic, is_firing, .. } = listed;
     let AlertRecord { level, id, task, message, .. } = incident.peak();
     let link = incident_address(topic, incident);
     html! {
@@ -309,7 +325,7 @@ fn incident_row(listed: &Listed, now: Time) -> Markup {
                 span .state { (badge(*level)) }
                 span .what {
                     a .title href=(link) { (cut(if message.trim().is_empty() { id } else { message }, LINE)) }
-                    (facts(incident.start, task, &listed.told()))
+                    (facts(incident.start, task, &listed.told(), listed.may_have_paged))
                 }
                 span .age {
                     @if *is_firing { "firing for " (period(now.since(incident.start))) }
@@ -333,7 +349,7 @@ fn burst_row(burst: &[&Listed], link: &str) -> Markup {
                 span .state { (badge(level)) }
                 span .what {
                     a .title href=(link) { (cut(&first.peak().message, LINE)) ", and " (number(burst.len() as u64 - 1)) " more" }
-                    (facts(first.start, &first.first().task, &told))
+                    (facts(first.start, &first.first().task, &told, burst.iter().any(|listed| listed.may_have_paged)))
                 }
                 span .age { @if firing > 0 { (number(firing as u64)) " still firing" } @else { "no longer firing" } }
             }
@@ -341,13 +357,17 @@ fn burst_row(burst: &[&Listed], link: &str) -> Markup {
     }
 }
 
-fn facts(start: Time, task: &str, told: &BTreeSet<&str>) -> Markup {
+fn facts(start: Time, task: &str, told: &BTreeSet<&str>, may_have_paged: bool) -> Markup {
     let told = told.iter().copied().collect::<Vec<_>>().join(", ");
     html! {
         span .meta {
             @if !task.is_empty() { span .tag { (cut(task, NAME)) } " " }
             span { (moment(start)) "," } " "
-            span { @if told.is_empty() { "nobody was told" } @else { "sent by " (cut(&told, NAME)) } }
+            span {
+                @if !told.is_empty() { "sent by " (cut(&told, NAME)) }
+                @else if may_have_paged { "no delivery is recorded" }
+                @else { "nobody was told" }
+            }
         }
     }
 }

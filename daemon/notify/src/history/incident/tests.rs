@@ -110,6 +110,25 @@ fn a_message_has_its_news_and_the_alerts_that_earlier_messages_have_reported() {
 }
 
 #[test]
+fn a_delivery_is_open_unless_its_last_record_has_an_outcome() {
+    use DeliveryState::{Done, Filtered, Sent, Silenced, Waiting};
+    for (states, is_open) in [
+        ([Waiting, Filtered, Filtered], true),
+        ([Silenced, Waiting, Filtered], true),
+        ([Done, Silenced, Silenced], true),
+        ([Waiting, Silenced, Filtered], false),
+        ([Waiting, Sent, Waiting], false),
+    ] {
+        let mut records = records("a:W@1 a:C@2 a:O@3");
+        for (record, state) in records.iter_mut().zip(states) {
+            record.deliveries[0].state = state;
+        }
+        let open = Incident::split(records)[0].open_deliveries().count();
+        assert_eq!(open, usize::from(is_open), "{states:?}");
+    }
+}
+
+#[test]
 fn the_words_of_a_group_are_those_of_its_values() {
     for (id, expect) in [("a:b/pager", ""), ("a:b/pager:dc=north-1,rack=", "north 1")] {
         let scope = IncidentScope::Group { topic: "a:b".into(), id: id.into() };

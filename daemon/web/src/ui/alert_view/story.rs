@@ -138,10 +138,19 @@ impl Story {
     /// True if a delivery is recorded as waiting, but the record is out of date: the alert has
     /// changed its level since, or [`Present::waiting`] has the current reason.
     pub(super) fn is_outdated(&self, record: &AlertRecord, delivery: &DeliveryRecord) -> bool {
-        let is_listed = delivery.topic == self.alert.topic
-            && self.present.waiting.iter().any(|(handler, _)| *handler == delivery.handler);
         delivery.state == DeliveryState::Waiting
-            && (is_listed || record.level != self.incident.last().level)
+            && (self.is_listed(delivery) || record.level != self.incident.last().level)
+    }
+
+    /// False if nothing confirms that a delivery still waits. Its sender may be gone, and the
+    /// record of its outcome with it.
+    pub(super) fn may_wait(&self, delivery: &DeliveryRecord) -> bool {
+        self.is_listed(delivery) || (self.is_firing && delivery.topic != self.alert.topic)
+    }
+
+    fn is_listed(&self, delivery: &DeliveryRecord) -> bool {
+        delivery.topic == self.alert.topic
+            && self.present.waiting.iter().any(|(handler, _)| *handler == delivery.handler)
     }
 }
 

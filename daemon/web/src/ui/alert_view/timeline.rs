@@ -10,8 +10,8 @@ use notify::{
     Silence,
 };
 
-use super::MAX_ITEMS;
 use super::story::Story;
+use super::{MAX_ITEMS, told};
 use crate::ui::deliveries::delivery;
 use crate::ui::incidents_view::message_address;
 use crate::ui::level_strip::DAY;
@@ -71,7 +71,7 @@ fn levels(story: &Story) -> Vec<Entry> {
         let unsent = unsent.filter(|outcome| !story.is_outdated(record, outcome));
         let content = html! {
             p { (badge(record.level)) " " (cut(&record.message, LINE)) }
-            ul .meta { @for outcome in unsent.take(MAX_ITEMS) { (delivery(outcome)) } }
+            ul .meta { @for outcome in unsent.take(MAX_ITEMS) { (told::unsent(story, outcome)) } }
         };
         Entry { at: record.time, tone: level_word(record.level), content }
     };

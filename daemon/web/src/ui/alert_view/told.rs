@@ -13,7 +13,10 @@ use crate::ui::text::{NAME, cut, moment};
 
 pub(super) fn told(story: &Story) -> Markup {
     let outcomes = outcomes(story);
-    let is_told = |state| matches!(state, DeliveryState::Sent | DeliveryState::Done);
+    let is_told = outcomes.iter().any(|outcome| outcome.state == DeliveryState::Sent);
+    let unknown =
+        |open: &DeliveryRecord| open.state == DeliveryState::Done || !story.may_wait(open);
+    let is_unknown = !story.unanswered.is_empty() || story.incident.open_deliveries().any(unknown);
     html! {
         @if !story.unanswered.is_empty() {
             p #unanswered .notice .warning {
@@ -23,14 +26,16 @@ pub(super) fn told(story: &Story) -> Markup {
         ul #told {
             @if story.incident.records().iter().all(|record| record.deliveries.is_empty()) {
                 li .meta { "The history has no record of this incident." }
-            } @else if !outcomes.iter().any(|outcome| is_told(outcome.state)) {
+            } @else if !is_told && is_unknown {
+                li .dot .warning { "Whether anyone was told is " b { "not known" } "." }
+            } @else if !is_told {
                 li .dot .warning { b { "Nobody" } @if story.is_firing { " has been told." } @else { " was told." } }
             }
             @for outcome in outcomes.iter().take(MAX_ITEMS) {
                 @if outcome.state == DeliveryState::Sent {
                     li .dot .ok { b { (cut(&outcome.handler, NAME)) } " at " (moment(outcome.at)) }
                 } @else {
-                    (delivery(outcome))
+                    (unsent(story, outcome))
                 }
             }
             @for (handler, reason) in story.present.waiting.iter().take(MAX_ITEMS) {
@@ -38,6 +43,14 @@ pub(super) fn told(story: &Story) -> Markup {
             }
         }
     }
+}
+
+/// Describes a delivery that is not recorded as sent.
+pub(super) fn unsent(story: &Story, outcome: &DeliveryRecord) -> Markup {
+    if outcome.state != DeliveryState::Waiting || story.may_wait(outcome) {
+        return delivery(outcome);
+    }
+    html! { li .dot { b { (cut(&outcome.handler, NAME)) } " has no recorded delivery" } }
 }
 
 /// For each handler: its first message, or else why it has sent none. Messages come first.
