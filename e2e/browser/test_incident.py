@@ -24,6 +24,7 @@ from world import World
 
 # As a header, because a browser would send its login only after it was asked for one.
 ANN = {'Authorization': 'Basic ' + base64.b64encode(b'ann:secret').decode()}
+BOB = {'Authorization': 'Basic ' + base64.b64encode(b'bob:secret').decode()}
 STEP = 10  # seconds between two points
 MINUTE = 60
 HOUR = 3600
@@ -47,6 +48,13 @@ LOAD = """stream
         .id('load/{{ index .Tags "host" }}')
         .message('Load of {{ index .Tags "host" }} is {{ index .Fields "load" | printf "%.0f" }}')
         .crit(lambda: "load" > 20.0)
+        .topic('alerts')
+"""
+HEALTH = """stream
+    |from().measurement('health').groupBy('host')
+    |alert()
+        .id('health/{{ index .Tags "host" }}')
+        .crit(lambda: "status" == 'unhealthy' AND "host" != 'spare')
         .topic('alerts')
 """
 
@@ -236,10 +244,61 @@ def test_the_incidents_of_the_last_day_name_the_rules_that_paged_most(world, bro
     browser.picture(browser.open(page.url, {**DESKTOP, 'height': 690}), 'incidents')
     page.get_by_role('link', name='load-high').tap()
     expect(page.locator('.row')).to_have_count(2)
-    page.goto(world.page('one') + 'ui/incidents?since=1h')
-    expect(page.locator('.row')).to_have_count(3)
+    # The load was high hours ago, but its points have only just arrived and paged.
+    for hours, rows in [('since=1h', 5), ('since=8h&until=1h', 2), ('since=5h&until=1h', 0)]:
+        page.goto(world.page('one') + 'ui/incidents?' + hours)
+        expect(page.locator('.row')).to_have_count(rows)
     page.goto(world.page('one') + 'ui/incidents?match=level!=OK')
     expect(page.locator('.row')).to_contain_text(['db-2', 'firing for', 'lasted', 'Load of', 'Load of'])
+
+    page.goto(world.page('one') + 'ui/incidents?since=nonsense')
+    expect(page.locator('main')).to_contain_text('a time such as 2026-01-31T03:00:00Z')
+    browser.complaints.clear()
+
+
+def test_the_links_of_a_message_leave_alone_the_alerts_that_join_its_group_later(programs, browser):
+    with World(programs, NO_LOGIN) as world:
+        start(world)
+        define(world, {'disk-full': DISK})
+        ahead = 'disk,host=ahead used=95 %d' % (time.time_ns() + 4 * MINUTE * 10**9)
+        page_for(world, [ahead], 'trigger')
+        paged = page_for(world, [line for n in range(30) for line in disk('db-%02d' % n, 95)], 'trigger')
+        assert 'group=' in link(paged, 'Silence'), 'the IDs do not fit into the link'
+        page_for(world, disk('web-1', 95), 'trigger')
+
+        page = browser.open(link(paged, 'Silence'), PHONE)
+        page.get_by_role('button', name='Silence 31 alerts').tap()
+        expect(page.locator('.row')).to_contain_text('31 firing alerts')
+        page.goto(link(paged, 'Open'))
+        expect(page.get_by_role('heading', level=1)).to_have_text('31 alerts firing')
+        page.get_by_role('button', name='Acknowledge 31 alerts').tap()
+        expect(page).to_have_url(re.compile('/ui/alerts'))
+        taken = {one['alert'] for one in world.members['one'].get('/acknowledgements')['acknowledgements']}
+        assert len(taken) == 31 and 'disk/web-1' not in taken, taken
+        page.close()
+
+
+def test_a_reader_sees_values_and_limits_but_no_condition(programs, browser):
+    with World(programs) as world:
+        users = pathlib.Path(world.dir, 'users.yaml')
+        users.write_text(json.dumps([{'name': 'bob', 'password': 'secret', 'permissions': ['read', 'silence']}]))
+        start(world, {'KAPACITOR_AUTH_ENABLED': 'true', 'KAPACITOR_AUTH_USERS_FILE': str(users)})
+        define(world, {'disk-full': DISK, 'unhealthy': HEALTH})
+        paged = page_for(world, disk('db-1', 95), 'trigger')
+        page = browser.open(paged['client_url'], PHONE, extra_http_headers=BOB)
+        expect(page.locator('.conditions li')).to_have_text(['CRITICAL 90', 'WARNING 85'])
+        expect(page.get_by_role('link', name='Explain')).to_have_count(0)
+
+        paged = page_for(world, ['health,host=db-1 status="unhealthy"'], 'trigger')
+        page_for(world, ['health,host=db-1 status="healthy"'], 'resolve')
+        page.goto(paged['client_url'])
+        expect(page.locator('#heading')).to_contain_text('RECOVERED')
+        expect(page.locator('main')).to_contain_text('The conditions use no numeric field.')
+
+        page.goto(world.page('one') + 'ui/explain?task=disk-full')
+        expect(page.locator('main')).to_contain_text('this needs the permission "api"')
+        page.close()
+        browser.complaints.clear()
 
 
 def test_without_influxdb_the_values_outlive_the_recovery_and_a_restart(programs, browser):

@@ -22,16 +22,15 @@ pub(crate) fn parameters(body: &Body, group: &AlertGroup) -> Vec<Parameter> {
     [shared_tags(body, group), alerts(body, group)].concat()
 }
 
-/// The ids of the firing alerts. If they are too many, the member looks them up: it takes those of
-/// the group that had begun by the time `at`.
+/// The ids of the firing alerts. If they are too many, the member looks them up: `group` and `at`
+/// name the message in the history.
 fn alerts(body: &Body, group: &AlertGroup) -> Vec<Parameter> {
     let bodies = group.firing().map(|alert| &alert.event.body);
-    let ids: Vec<Parameter> = bodies.clone().map(|body| ("id", body.id.to_string())).collect();
+    let ids: Vec<Parameter> = bodies.map(|body| ("id", body.id.to_string())).collect();
     if ids.iter().map(encoded_size).sum::<usize>() <= MAX_ID_BYTES {
         return ids;
     }
-    let latest = bodies.map(|body| body.time).max().unwrap_or(body.time);
-    vec![("group", body.id.to_string()), ("at", latest.to_string())]
+    vec![("group", body.id.to_string()), ("at", body.time.to_string())]
 }
 
 /// The tags that remain when a person removes the ids on the form, those of `group-by` first. The
@@ -68,7 +67,7 @@ mod tests {
     use std::sync::Arc;
 
     use alert::{GroupedAlert, Level, sample};
-    use model::Tags;
+    use model::{Tags, Time};
 
     use super::*;
 
@@ -85,7 +84,7 @@ mod tests {
         };
         let alerts = (0..=firing).map(alert).collect();
         let group = AlertGroup { key: Some(tags("team=db")), alerts, ..AlertGroup::default() };
-        let mut body = Body { id: "chat:team=db".into(), ..sample::body() };
+        let mut body = Body { id: "chat:team=db".into(), time: Time(0), ..sample::body() };
         body.data.tags = tags(shared);
         let parameters = parameters(&body, &group);
         parameters
@@ -101,7 +100,7 @@ mod tests {
         for (firing, shared, expect) in [
             (2, "az=a path=/* team=db", "tag=team=db tag=az=a id=a*1 id=a*2"),
             (1, &long, "tag=team=db tag=host=h id=a*1"),
-            (300, "team=db", "tag=team=db group=chat:team=db at=1970-01-01T00:05:00Z"),
+            (300, "team=db", "tag=team=db group=chat:team=db at=1970-01-01T00:00:00Z"),
         ] {
             assert_eq!(link(firing, shared), expect);
         }

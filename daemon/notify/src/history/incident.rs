@@ -4,6 +4,7 @@
 //! records of all members are then divided into incidents ([`Incident::split`]).
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::RangeInclusive;
 
 use alert::{CurrentAlert, EventOrigin, Level, Source, head};
 use model::{Duration, Str, Time};
@@ -241,10 +242,22 @@ impl Incident {
                 Some(_) => reported.insert(id.clone()),
                 None => false,
             };
-            let is_firing = incident.start <= at && incident.end().is_none_or(|end| end >= at);
+            let is_firing = incident.was_firing_at(at);
             latest.is_some_and(|(time, _)| time == sent) || (is_firing && reported.contains(id))
         });
         incidents
+    }
+
+    /// Goes by the clocks of the members, because that of its data may be ahead or behind.
+    fn was_firing_at(&self, at: Time) -> bool {
+        let recovery = self.records.iter().find(|record| record.level == Level::Ok);
+        self.first().raised <= at && recovery.is_none_or(|recovery| recovery.raised >= at)
+    }
+
+    /// True if its level has changed in this range, or a handler has sent it then.
+    pub fn has_news_in(&self, range: &RangeInclusive<Time>) -> bool {
+        self.levels().iter().any(|(time, _)| range.contains(time))
+            || self.sent().any(|(_, delivery)| range.contains(&delivery.at))
     }
 
     /// When the messages of a group have reported which level.

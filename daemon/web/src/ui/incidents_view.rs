@@ -8,6 +8,8 @@ use alert::{AnonymousTopic, HandlerName, Level};
 use app::App;
 use app::status::incidents;
 use axum::Extension;
+use axum::body::Bytes;
+use axum::response::Redirect;
 use host::access::auth::permissions::Caller;
 use host::system::clock;
 use maud::{Markup, html};
@@ -22,10 +24,10 @@ use super::text::{
     LINE, NAME, address, badge, count, cut, element_id, literal, moment, number, period,
 };
 use super::{PageResult, form};
-use crate::api::AppState;
 use crate::api::history::parse_time;
 use crate::api::request::Params;
 use crate::api::response::{ApiError, ApiResult};
+use crate::api::{AppState, acknowledgements};
 
 /// Records that are read from the history. Most incidents have two or three.
 const MAX_RECORDS: usize = 5_000;
@@ -47,8 +49,47 @@ struct Listed {
     incident: Incident,
     topic: Str,
     is_firing: bool,
+    is_acknowledged: bool,
     /// True if no message is recorded, but one may have been sent by a member that is gone.
     may_have_paged: bool,
+}
+
+/// The incidents that one message of a group has reported, with their present states.
+pub(super) struct ReportedIncidents {
+    listed: Vec<Listed>,
+    /// Says what may be missing. It has no records.
+    history: History,
+}
+
+impl ReportedIncidents {
+    /// `at` is the time of the message.
+    pub(super) async fn read(app: &App, topic: &str, group: &str, at: Time) -> ApiResult<Self> {
+        let scope = IncidentScope::Group { topic: topic.into(), id: group.into() };
+        let query = IncidentQuery { scope, since: Time(i64::MIN), around: at, limit: MAX_RECORDS };
+        let (mut history, _) = incidents::read(app, query).await?;
+        let all = Incident::split(std::mem::take(&mut history.history));
+        let listed = with_states(app, Incident::of_message(all, group, at)).await?;
+        Ok(Self { listed, history })
+    }
+
+    /// False if the history lacks the message, or has more records than are read.
+    pub(super) fn is_complete(&self) -> bool {
+        !self.listed.is_empty() && !self.history.more
+    }
+
+    pub(super) fn firing_ids(&self) -> BTreeSet<Str> {
+        self.ids(|listed| listed.is_firing)
+    }
+
+    /// The acknowledgements of others stay as they are.
+    fn ids_to_acknowledge(&self) -> BTreeSet<Str> {
+        self.ids(|listed| listed.is_firing && !listed.is_acknowledged)
+    }
+
+    fn ids(&self, is_wanted: impl Fn(&Listed) -> bool) -> BTreeSet<Str> {
+        let wanted = self.listed.iter().filter(|listed| is_wanted(listed));
+        wanted.map(|listed| listed.incident.first().id.clone()).collect()
+    }
 }
 
 /// `GET /ui/incidents?since=24h&until=…&SELECTOR`
@@ -69,7 +110,7 @@ pub(super) async fn show(app: AppState, params: Params) -> PageResult {
     let mut found = Incident::split(std::mem::take(&mut history.history));
     let asked = since..=until.unwrap_or(Time(i64::MAX));
     found.retain(|incident| {
-        incident.levels().iter().any(|(time, _)| asked.contains(time))
+        incident.has_news_in(&asked)
             && incident.end() != Some(incident.start)
             && selector.allows_level(incident.peak().level)
     });
@@ -103,7 +144,7 @@ pub(super) async fn show(app: AppState, params: Params) -> PageResult {
             }
         }
         (incomplete_notice(&history))
-        @if listed.is_empty() { p .card .empty { "No alert has fired or recovered in this time." } }
+        @if listed.is_empty() { p .card .empty { "No alert has fired, paged or recovered in this time." } }
         @else {
             div .columns .ranking-first {
                 (card("Rules that paged most", &ranking(&listed, |task| link(&of_task(task), range, params.get("until")))))
@@ -125,21 +166,19 @@ pub(super) async fn show_message(
     let now = clock::now();
     let (topic, id) = (params.get("topic"), params.get("id"));
     let at = time_parameter(params.get("at"), now)?.unwrap_or(now);
-    let scope = IncidentScope::Group { topic: topic.into(), id: id.into() };
-    let query = IncidentQuery { scope, since: Time(i64::MIN), around: at, limit: MAX_RECORDS };
-    let (mut history, _) = incidents::read(&app, query).await?;
-    let found = Incident::of_message(Incident::split(std::mem::take(&mut history.history)), id, at);
-    let mut listed = with_states(&app, found).await?;
+    let reported = ReportedIncidents::read(&app, topic, id, at).await?;
+    let open = reported.ids_to_acknowledge().len();
+    let ReportedIncidents { mut listed, history } = reported;
     listed.sort_by_cached_key(|listed| {
         let peak = listed.incident.peak();
         (!listed.is_firing, Reverse(peak.level), peak.id.clone())
     });
 
     let group = id.to_owned();
-    let (open, in_group) = app.member.look(move |member| count_firing(member, &group)).await?;
+    let is_group_firing = app.member.look(move |member| has_firing(member, &group)).await?;
     let firing = listed.iter().filter(|listed| listed.is_firing).count();
     // Once the incidents of this message are over, the group's alerts are another story.
-    let has_actions = in_group > 0 && (firing > 0 || listed.is_empty());
+    let has_actions = firing > 0 || (listed.is_empty() && is_group_firing);
     let token = form::token_field(&app, &caller).await?;
     let title = match (listed.len(), firing) {
         (0, _) => "The history does not have this message".to_owned(),
@@ -155,12 +194,13 @@ pub(super) async fn show_message(
         @if has_actions {
             div .buttons {
                 @if open > 0 {
-                    form method="post" action="acknowledge-alerts" {
-                        (token) input type="hidden" name="alert" value=(id);
+                    form method="post" action="acknowledge-message" {
+                        (token)
+                        (form::hidden_fields(&[("topic", topic.to_owned()), ("id", id.to_owned()), ("at", at.to_string())]))
                         button #take .button .primary { "Acknowledge " (count(open, "alert")) }
                     }
                 }
-                a .button href=(address("alerts", [("alert", id)])) { "Show the group now" }
+                @if is_group_firing { a .button href=(group_address(id)) { "Show the group now" } }
             }
         }
         (incomplete_notice(&history))
@@ -170,6 +210,24 @@ pub(super) async fn show_message(
         }
     };
     layout::page(&app, Tab::Alerts, &title, content).await
+}
+
+/// `POST /ui/acknowledge-message`, with the parameters of `/ui/message`. It leaves alone the alerts
+/// that have joined the group since.
+pub(super) async fn acknowledge_message(
+    app: AppState,
+    caller: Extension<Caller>,
+    body: Bytes,
+) -> PageResult<Redirect> {
+    let fields = form::read(&app, &caller, &body).await?;
+    let at: Time = fields.get("at").parse().map_err(ApiError::bad)?;
+    let reported = ReportedIncidents::read(&app, fields.get("topic"), fields.get("id"), at).await?;
+    acknowledgements::add(&app, &caller, reported.ids_to_acknowledge(), "", "").await?;
+    Ok(Redirect::to(&group_address(fields.get("id"))))
+}
+
+fn group_address(group: &str) -> String {
+    address("alerts", [("alert", group)])
 }
 
 pub(super) fn message_address(topic: &str, group: &str, at: Time) -> String {
@@ -191,31 +249,31 @@ pub(super) fn time_parameter(text: &str, now: Time) -> ApiResult<Option<Time>> {
     parse_time(text, now).map(Some).ok_or_else(invalid)
 }
 
-/// The firing alerts that a group has now: those that are not acknowledged, and all.
-fn count_firing(member: &Member, group: &str) -> (usize, usize) {
+/// True if a group has a firing alert now.
+fn has_firing(member: &Member, group: &str) -> bool {
     let (topic, ids) = member.group_alerts(group).unwrap_or_default();
     let topics = member.topics();
-    let alerts = ids.iter().filter_map(|id| topics.alert(&topic, id));
-    alerts.filter(|alert| alert.level != Level::Ok).fold((0, 0), |(open, all), alert| {
-        let acknowledgement = member.acknowledgements().get(&alert.id);
-        (open + usize::from(!acknowledgement.is_some_and(|taken| taken.covers(&alert))), all + 1)
-    })
+    ids.iter().filter_map(|id| topics.alert(&topic, id)).any(|alert| alert.level != Level::Ok)
 }
 
 /// Finds out which incidents are still firing, and puts the newest first.
-async fn with_states(app: &App, incidents: Vec<Incident>) -> PageResult<Vec<Listed>> {
+async fn with_states(app: &App, incidents: Vec<Incident>) -> ApiResult<Vec<Listed>> {
     let list = |incident: Incident| {
         let mut topics = incident.first().deliveries.iter().map(|delivery| &delivery.topic);
         let named = topics.clone().find(|topic| !AnonymousTopic::is(topic));
         let topic = named.or(topics.next()).cloned().unwrap_or_default();
-        Listed { incident, topic, is_firing: false, may_have_paged: false }
+        Listed { incident, topic, is_firing: false, is_acknowledged: false, may_have_paged: false }
     };
     let mut all: Vec<_> = incidents.into_iter().rev().map(list).collect();
     let look = move |member: &Member| {
         let topics = member.topics();
         for listed in all.iter_mut().filter(|listed| listed.incident.end().is_none()) {
-            let current = topics.alert(&listed.topic, &listed.incident.first().id);
-            listed.is_firing = current.is_some_and(|alert| listed.incident.is_firing_as(&alert));
+            let Some(alert) = topics.alert(&listed.topic, &listed.incident.first().id) else {
+                continue;
+            };
+            let acknowledgement = member.acknowledgements().get(&alert.id);
+            listed.is_firing = listed.incident.is_firing_as(&alert);
+            listed.is_acknowledged = acknowledgement.is_some_and(|taken| taken.covers(&alert));
         }
         for listed in &mut all {
             listed.may_have_paged = listed.told().is_empty() && listed.lacks_outcome(member);

@@ -1,7 +1,7 @@
 //! Turns a link that names alerts into a selector for exactly these alerts.
 //!
 //! A link has `id=…` for each alert. That of a message about many alerts has `group=ID&at=TIME`
-//! instead, which stands for the alerts of that group that had begun by then.
+//! instead, which stands for the alerts of that message that are still firing.
 
 use std::collections::BTreeSet;
 
@@ -12,6 +12,7 @@ use notify::{Field, Matcher, Selector};
 
 use super::filter::MAX_TAGS;
 use super::groups::TagCounts;
+use super::incidents_view::ReportedIncidents;
 use super::text::{LINE, exact_tag};
 use crate::api::request::Params;
 use crate::api::response::{ApiError, ApiResult};
@@ -23,7 +24,7 @@ pub(super) enum Fit {
     Exact,
     /// One silence cannot hold all of their ids, so it has the tags that they share.
     Wider,
-    /// None of the group's alerts is firing any more, so their ids are unknown.
+    /// None of the message's alerts is firing any more.
     Ended,
 }
 
@@ -47,14 +48,19 @@ pub(super) async fn narrow(
     }
 
     let at: Time = params.get("at").parse().map_err(ApiError::bad)?;
+    let reported = ReportedIncidents::read(app, params.get("topic"), group, at).await?;
+    let ids = reported.firing_ids();
     let of_group = Selector { alert: group.to_owned(), ..Selector::default() };
-    let selection = Selection::resolve(app, &of_group).await?;
-    if !selection.is_group() {
-        return Ok(Fit::Ended);
-    }
+    let of_group = Selection::resolve(app, &of_group).await?;
     tokio::task::block_in_place(|| {
-        let mut alerts = snapshot.matching(selection.matcher());
-        alerts.retain(|listed| listed.alert.since <= at);
+        // The history may be disabled, or the message too large to read. Then the times of the
+        // group's alerts are the best guess.
+        let must_guess = !reported.is_complete() && of_group.is_group();
+        let mut is_in_group = of_group.matcher();
+        let alerts = snapshot.matching(|alert| {
+            (*alert.topic == *params.get("topic") && ids.contains(&alert.id))
+                || (must_guess && alert.since <= at && is_in_group(alert))
+        });
         let matching = |selector: &Selector| snapshot.matching(selector.matcher());
         Ok(narrow_to(&alerts, selector, matching))
     })

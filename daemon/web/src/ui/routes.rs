@@ -32,6 +32,7 @@ pub fn routes() -> Vec<Route> {
         route("POST /ui/acknowledge", Silence, alert_view::acknowledge),
         route("GET /ui/incidents", Read, incidents_view::show),
         route("GET /ui/message", Read, incidents_view::show_message),
+        route("POST /ui/acknowledge-message", Silence, incidents_view::acknowledge_message),
         route("GET /ui/handlers", Read, handlers_view::show),
         route("POST /ui/test-handler", Api, handlers_view::test),
         route("GET /ui/silences", Read, silences_view::show),

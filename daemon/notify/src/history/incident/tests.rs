@@ -110,6 +110,34 @@ fn a_message_has_its_news_and_the_alerts_that_earlier_messages_have_reported() {
 }
 
 #[test]
+fn a_message_has_its_alerts_whatever_the_clocks_of_their_hosts_say() {
+    let raised = |at, text| AlertRecord { raised: second(at), ..record(text) };
+    let incidents = Incident::split(vec![
+        raised("300", "ahead:C@540>pager@301"),
+        raised("300", "behind:C@60>pager@301"),
+        raised("400", "behind:O@160>pager@401"),
+        raised("330", "new:C@330>pager@331"),
+        raised("340", "later:C@100>pager@341"),
+    ]);
+    let found = Incident::of_message(incidents, GROUP, second("330"));
+    assert_eq!(describe(&found), "behind 60 160, new 330, ahead 540");
+}
+
+#[test]
+fn a_range_has_the_incidents_that_have_changed_or_paged_in_it() {
+    for (written, expect) in [
+        ("a:C@150", true),
+        ("a:C@50 a:O@150", true),
+        ("a:C@50>chat@51>escalation@150", true),
+        ("a:C@50>chat@51 a:C@150", false),
+        ("a:C@50>chat@51>escalation@250", false),
+    ] {
+        let incidents = Incident::split(records(written));
+        assert_eq!(incidents[0].has_news_in(&(second("100")..=second("200"))), expect, "{written}");
+    }
+}
+
+#[test]
 fn a_delivery_is_open_unless_its_last_record_has_an_outcome() {
     use DeliveryState::{Done, Filtered, Sent, Silenced, Waiting};
     for (states, is_open) in [
