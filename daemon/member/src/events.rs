@@ -51,6 +51,7 @@ use availability::Availability;
 use corrections::Corrections;
 use delivery_order::DeliveryOrder;
 use group_messages::GroupMessages;
+use history_records::WaitingEvents;
 use local_tasks::LocalTasks;
 use overtaken::RecentDeliveries;
 use retries::FailingMessages;
@@ -96,6 +97,7 @@ pub(crate) struct Events {
     delivery: Delivery,
     recent_deliveries: RecentDeliveries,
     failing: FailingMessages,
+    waiting: WaitingEvents,
 
     // Mistakes in the definitions, which users see as problems.
     unrouted: UnroutedAlerts,
@@ -122,6 +124,7 @@ impl Events {
             delivery: new_delivery(config),
             recent_deliveries: RecentDeliveries::default(),
             failing: FailingMessages::default(),
+            waiting: WaitingEvents::default(),
             unrouted: UnroutedAlerts::default(),
             shared_ids: SharedIds::default(),
             effects: VecDeque::new(),

@@ -130,6 +130,7 @@ impl Events {
         self.dedup.forget_handler(name);
         self.delivery.remove_handler(name);
         self.failing.remove_handler(name);
+        self.waiting.remove_handler(name);
         self.handlers_changed(&name.topic);
     }
 }

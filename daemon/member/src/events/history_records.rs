@@ -77,7 +77,7 @@ impl Events {
         let name = HandlerName { topic: first.topic.clone(), handler: first.handler.clone() };
         self.handlers.get(&name)?.policy()?;
         if matches!(first.state, DeliveryState::Waiting | DeliveryState::Silenced) {
-            self.failing.waiting.add(name, event);
+            self.waiting.add(name, event);
             return None;
         }
         let key = GroupKey::of(&name.topic, &name.handler, &event.body.id);
@@ -89,8 +89,7 @@ impl Events {
     /// Records the waiting events that a new report shows to have been sent by another member.
     pub(super) fn record_sent_by_other(&mut self, report: &Report) {
         for alert in &report.alerts {
-            for event in self.failing.waiting.take(report.handler_name(), &alert.id, alert.position)
-            {
+            for event in self.waiting.take(report.handler_name(), &alert.id, alert.position) {
                 if let Some(record) = self.second_hand_record(&event, report) {
                     self.record(&event, record);
                 }
@@ -184,7 +183,7 @@ impl Events {
         if delivery.state == DeliveryState::Unchanged {
             let name =
                 HandlerName { topic: event.topic.clone(), handler: delivery.handler.clone() };
-            self.failing.waiting.take(name, &event.body.id, event.body.position);
+            self.waiting.take(name, &event.body.id, event.body.position);
         }
         self.effects.push_back(update(event, false, vec![delivery]));
     }

@@ -212,6 +212,7 @@ impl Events {
         let Some(merged) = self.group_messages.merge_report(self.now.wall, queue, report) else {
             return;
         };
+        self.record_sent_by_other(&merged);
         self.record_reported_news(queue, &merged);
         self.effects.push_back(Effect::Write(Record::Report(merged)));
         if !was_queued {

@@ -12,17 +12,12 @@ use model::Str;
 use notify::{DeliveryRecord, DeliveryState, Retry};
 
 use super::Events;
-use super::history_records::WaitingEvents;
 
 const NO_LONGER_DUE: &str = "it was no longer due when the delivery was retried";
 
 /// The messages whose news this member has recorded as failing.
 #[derive(Default)]
-pub(super) struct FailingMessages {
-    by_queue: BTreeMap<QueueId, FailingMessage>,
-    /// The events that still wait for a message, whether or not an attempt has failed.
-    pub(super) waiting: WaitingEvents,
-}
+pub(super) struct FailingMessages(BTreeMap<QueueId, FailingMessage>);
 
 struct FailingMessage {
     handler: HandlerName,
@@ -38,12 +33,11 @@ fn key_of(event: &Event) -> EventKey {
 impl FailingMessages {
     /// Call this when the history has the outcome of a message.
     pub(super) fn remove(&mut self, queue: QueueId) {
-        self.by_queue.remove(&queue);
+        self.0.remove(&queue);
     }
 
     pub(super) fn remove_handler(&mut self, name: &HandlerName) {
-        self.by_queue.retain(|_, message| message.handler != *name);
-        self.waiting.remove_handler(name);
+        self.0.retain(|_, message| message.handler != *name);
     }
 
     /// Returns the events among `news` that were not failing yet.
@@ -54,7 +48,7 @@ impl FailingMessages {
         news: &[Arc<Event>],
     ) -> Vec<Arc<Event>> {
         let empty = || FailingMessage { handler: handler.clone(), news: BTreeMap::new() };
-        let known = &mut self.by_queue.entry(queue).or_insert_with(empty).news;
+        let known = &mut self.0.entry(queue).or_insert_with(empty).news;
         let mut added = Vec::new();
         for event in news {
             if known.insert(key_of(event), Arc::clone(event)).is_none() {
@@ -70,13 +64,13 @@ impl FailingMessages {
         queue: QueueId,
         matches: impl Fn(&EventKey) -> bool,
     ) -> Vec<(Str, Arc<Event>)> {
-        let Some(FailingMessage { handler, news }) = self.by_queue.get_mut(&queue) else {
+        let Some(FailingMessage { handler, news }) = self.0.get_mut(&queue) else {
             return Vec::new();
         };
         let extracted = news.extract_if(.., |key, _| matches(key));
         let extracted = extracted.map(|(_, event)| (handler.handler.clone(), event)).collect();
         if news.is_empty() {
-            self.by_queue.remove(&queue);
+            self.0.remove(&queue);
         }
         extracted
     }
@@ -100,7 +94,7 @@ impl Events {
 
     /// Call this after a message was composed, or was found to have nothing to say.
     pub(super) fn record_dropped_news(&mut self, queue: QueueId) {
-        if !self.failing.by_queue.contains_key(&queue) {
+        if !self.failing.0.contains_key(&queue) {
             return;
         }
         let news = self.group_messages.attempted_news(queue);
@@ -112,8 +106,6 @@ impl Events {
 
     /// Call this for a new report, whose message another member may have sent.
     pub(super) fn record_reported_news(&mut self, queue: QueueId, report: &Report) {
-        self.record_sent_by_other(report);
-
         let is_covered = |(id, position): &EventKey| {
             report.alert(id).is_some_and(|alert| alert.position >= *position)
         };
