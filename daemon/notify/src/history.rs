@@ -180,6 +180,13 @@ impl AlertUpdate {
 }
 
 impl AlertRecord {
+    /// True for the OK event of an alert that has not recovered: a person or an edit has ended it, or
+    /// it has expired.
+    pub fn was_ended(&self) -> bool {
+        let rest = self.message.strip_prefix(&*self.id);
+        self.ends.is_some() || rest.is_some_and(|rest| rest.starts_with(alert::HAS_ENDED))
+    }
+
     /// The stored part of an alert.
     pub fn new(body: &Body, deliveries: Vec<DeliveryRecord>) -> Self {
         let raised = deliveries.first().map_or(body.time, |delivery| delivery.at);

@@ -210,7 +210,8 @@ fn state(Story { alert, incident, now, is_firing, .. }: &Story) -> Markup {
                 "for " (age) ", since " (moment(alert.since))
             }
         } @else if let Some(end) = incident.end() {
-            span .badge .ok { "RECOVERED" } " "
+            @if incident.last().was_ended() { span .badge { "ENDED" } } @else { span .badge .ok { "RECOVERED" } }
+            " "
             span .meta {
                 (period(now.since(end))) " ago. "
                 @if end > incident.start { "It lasted " (period(end.since(incident.start))) ", from " (moment(incident.start)) }
