@@ -169,6 +169,7 @@ fn the_id_of_an_alert_tells_why_someone_was_paged() {
     says("taken", "in an incident that began at");
 
     member.send("PATCH", "/tasks/limit", &json!({"script": rule("limit", 60)})).expect("changed");
+    member.send("POST", "/tasks/limit/reload", &json!({})).expect("reloaded");
     write("limit", 70);
     says("limit", "It fired because the task was changed");
 }
