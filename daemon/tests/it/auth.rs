@@ -117,6 +117,8 @@ async fn a_browser_is_asked_for_the_login_that_the_status_page_needs() {
         for path in ["/ui/alerts", "/kapacitor/v1/alerts/topics"] {
             let answer = request(daemon.http(), "GET", path, &headers, b"").await;
             assert_eq!(answer.status, status, "{path}: the same permission");
+            let is_page = answer.text().starts_with("<!DOCTYPE");
+            assert_eq!(is_page, path == "/ui/alerts" && status != 401, "{path} {status}");
         }
     }
 }

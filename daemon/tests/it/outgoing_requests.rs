@@ -83,7 +83,7 @@ async fn a_handler_cannot_pose_as_the_proxy_that_names_users() {
     let member = Daemon::with(&[
         ("[auth]", "enabled", "true"),
         ("[auth]", "user-header", "\"X-User\""),
-        ("[auth]", "trusted-proxies", "[\"127.0.0.1/32\"]"),
+        ("[auth]", "sign-on-proxies", "[\"127.0.0.1/32\"]"),
     ])
     .await;
     let url = format!("http://{}/kapacitor/v1/users", member.http());

@@ -16,7 +16,8 @@ use crate::problems::{LOGINS, put, reported};
 const SCRIPT: &str =
     "stream|from()|alert().message('KEY-IN-SCRIPT').crit(lambda: TRUE).topic('cpu')|httpOut('o')";
 const MUTING: &str = r#"{"topic": "*", "end": "2200-01-01T00:00:00Z"}"#;
-const SILENCE: &str = r#"{"task": "cpu", "end": "2200-01-01T00:00:00Z", "author": "boss"}"#;
+const SILENCE: &str = r#"{"task": "cpu", "author": "boss",
+    "begin": "2200-01-01T00:00:00Z", "end": "2200-01-02T00:00:00Z"}"#;
 
 /// The audit trail is written at every log level, so these tests choose the quietest.
 fn member() -> Member {
@@ -123,8 +124,12 @@ fn without_a_login_people_can_look_write_points_and_silence() {
     wait_for_audit(&member, &["user=admin", "address=127.", r#"verb=create object="task cpu""#]);
     wait_for_audit(&member, &[r#"verb=denied object="DELETE /kapacitor/v1/tasks/cpu""#]);
     assert_eq!(ask(member.http(), "ceo:guess", "POST /v1/silences", SILENCE).status, 200);
-    wait_for_audit(&member, &["user=\"\" login=failed claimed=ceo", "verb=create", "silence"]);
-    wait_for_audit(&member, &["claimed=mallory", "verb=log-in", "GET /kapacitor/v1/config"]);
+    wait_for_audit(&member, &["user=\"\" login=failed", "verb=create", "silence"]);
+    wait_for_audit(&member, &["login=failed", "verb=log-in", "GET /kapacitor/v1/config"]);
+    let (_, token) = login.split_once(':').expect("a password");
+    assert_eq!(ask(member.http(), &format!("{token}:"), "GET /v1/logs", "").status, 401);
+    wait_for_audit(&member, &["login=failed", "verb=log-in", "GET /kapacitor/v1/logs"]);
+    assert!(!member.log().contains(token), "a name that no user has may be a secret");
     assert!(!member.log().contains("/write"), "points are no change");
 }
 
@@ -134,7 +139,8 @@ fn silences_without_a_login_leave_room_for_tasks() {
     member.run();
     let silence = |tags: usize| {
         let tags: BTreeMap<_, _> = (0..tags).map(|n| (n.to_string(), "x".repeat(900))).collect();
-        json!({"tags": tags, "end": "2200-01-01T00:00:00Z"}).to_string()
+        json!({"tags": tags, "begin": "2200-01-01T00:00:00Z", "end": "2200-01-02T00:00:00Z"})
+            .to_string()
     };
     let add = |login: &str, tags| ask(member.http(), login, "POST /v1/silences", &silence(tags));
     assert!(add("", 20).text().contains("use fewer matchers"));
@@ -193,7 +199,9 @@ fn a_trusted_proxy_logs_people_in() {
     member.set("[http]", "auth-enabled", "true").set("[auth]", "enabled", "true");
     member.set("[auth]", "users-file", &format!("\"{}\"", directory.join("users.yaml").display()));
     member.set("[auth]", "user-header", "\"X-Forwarded-User\"");
-    member.set("[auth]", "trusted-proxies", "[\"127.0.0.77\"]").run();
+    // The test's own requests stand for those of a load balancer, which passes any header on.
+    member.set("[auth]", "trusted-proxies", "[\"127.0.0.1\"]");
+    member.set("[auth]", "sign-on-proxies", "[\"127.0.0.77\"]").run();
     define(&member);
     let mut command = Command::new(nginx);
     command.args(["-e", "stderr", "-c", "nginx.conf", "-p"]).arg(&directory);
@@ -237,4 +245,5 @@ fn a_trusted_proxy_logs_people_in() {
         http::request(member.http(), "GET", "/metrics", &[("X-Forwarded-User", "ann")], b"");
     assert_eq!(forged.expect("it responds").status, 401);
     assert_eq!(ask(member.http(), "ann:", "GET /metrics", "").status, 401, "she has no password");
+    wait_for_audit(&member, &["login=failed claimed=ann"]);
 }

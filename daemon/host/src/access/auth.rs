@@ -81,7 +81,7 @@ impl Auth {
         self.users.as_ref()?.find(name)
     }
 
-    /// The user that a trusted proxy has logged in, with the permissions of [`EVERYONE`] added.
+    /// The user that a sign-on proxy has logged in, with the permissions of [`EVERYONE`] added.
     pub fn signed_on(&self, name: &str) -> Arc<User> {
         let own = self.user(name);
         let kind = own.as_ref().map_or(Kind::Normal, |user| user.kind);

@@ -354,13 +354,14 @@ fn build_auth(table: &Element<'_>, requires_login: bool) -> Auth {
         });
     let user_header = Some(table.text("user-header").to_owned()).filter(|name| !name.is_empty());
     let trusted_proxies = table.parse_each("trusted-proxies", parse_network);
+    let sign_on_proxies = table.parse_each("sign-on-proxies", parse_network);
     match &user_header {
         Some(name) if name.parse::<axum::http::HeaderName>().is_err() => {
             table.invalid("user-header", format!("{name:?} is not the name of an HTTP header"));
         }
-        Some(_) if table.is_empty("trusted-proxies") => {
+        Some(_) if table.is_empty("sign-on-proxies") => {
             table
-                .invalid("user-header", "requires trusted-proxies, the addresses that may send it");
+                .invalid("user-header", "requires sign-on-proxies, the addresses that may send it");
         }
         _ => {}
     }
@@ -372,6 +373,7 @@ fn build_auth(table: &Element<'_>, requires_login: bool) -> Auth {
         bcrypt_cost: cost.clamp(4, 31) as u32,
         anonymous: anonymous.collect::<Vec<_>>().into(),
         user_header,
+        sign_on_proxies,
         trusted_proxies,
     }
 }

@@ -316,7 +316,8 @@ pub struct Auth {
     pub bcrypt_cost: u32,
     /// The permissions of requests without a login.
     pub anonymous: super::user::Permissions,
-    /// The header in which `trusted_proxies` name the user; `None` without single sign-on.
+    /// The header in which `sign_on_proxies` name the user; `None` without single sign-on.
     pub user_header: Option<String>,
+    pub sign_on_proxies: Vec<ipnet::IpNet>,
     pub trusted_proxies: Vec<ipnet::IpNet>,
 }

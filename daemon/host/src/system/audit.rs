@@ -28,7 +28,7 @@ pub struct Actor {
     pub user: String,
     /// `user`, `token`, `none` or `failed`; `internal` outside of requests.
     pub login: &'static str,
-    /// The user of a login that has failed.
+    /// The user of a login that has failed; empty if there is no such user.
     pub claimed: Option<String>,
     pub address: Option<IpAddr>,
 }

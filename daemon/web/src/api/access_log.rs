@@ -10,7 +10,7 @@ use super::routes::needs_of_write;
 pub(super) fn write(method: &Method, uri: &Uri, status: StatusCode, duration: Duration) {
     let is_routine = is_routine(method, uri.path(), status);
     let status = status.as_u16();
-    let shown = || without_password(uri);
+    let shown = || without_login(uri);
     if is_routine {
         tracing::debug!(service = "http", %method, uri = shown(), status, ?duration, "http request");
     } else {
@@ -24,10 +24,11 @@ fn is_routine(method: &Method, path: &str, status: StatusCode) -> bool {
     status < StatusCode::BAD_REQUEST && (method.is_safe() || needs_of_write(method, path).is_some())
 }
 
-/// Returns the URI with the value of `p` redacted.
-fn without_password(uri: &Uri) -> String {
+/// Returns the URI without its login. The user may be a token, by mistake.
+fn without_login(uri: &Uri) -> String {
     let Some(query) = uri.query() else { return uri.path().to_owned() };
     let parts = query.split('&').map(|part| match part.split_once('=') {
+        Some(("u", _)) => "u=[REDACTED]",
         // An escaped name may be `p`, too.
         Some((name, _)) if name == "p" || name.contains('%') => "p=[REDACTED]",
         _ => part,
@@ -60,10 +61,10 @@ mod tests {
     }
 
     #[test]
-    fn passwords_do_not_reach_the_log() {
+    fn logins_do_not_reach_the_log() {
         let uri = "/write?db=d&u=me&p=secret&rp=r".parse().unwrap();
-        assert_eq!(without_password(&uri), "/write?db=d&u=me&p=[REDACTED]&rp=r");
+        assert_eq!(without_login(&uri), "/write?db=d&u=[REDACTED]&p=[REDACTED]&rp=r");
         let uri = "/write?%70=secret&db=p%20q".parse().unwrap();
-        assert_eq!(without_password(&uri), "/write?p=[REDACTED]&db=p%20q");
+        assert_eq!(without_login(&uri), "/write?p=[REDACTED]&db=p%20q");
     }
 }

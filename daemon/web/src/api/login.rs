@@ -18,6 +18,7 @@ use host::system::clock;
 use host::system::logging::Secret;
 use influx::subscription_plan::SUBSCRIBER;
 
+use super::ErrorPage;
 use super::request::Params;
 use super::response::{ApiError, ApiResult};
 use super::routes::is_page;
@@ -47,6 +48,7 @@ fn unauthorized(reason: &'static str, text: impl ToString) -> Denied {
 /// whom the audit trail therefore names.
 pub(super) async fn authorize<F: Future<Output = Response>>(
     app: &App,
+    error_page: ErrorPage,
     needs: Needs,
     request: Request,
     next: impl FnOnce(Caller, Request) -> F,
@@ -57,7 +59,8 @@ pub(super) async fn authorize<F: Future<Output = Response>>(
     // A backup contains the cluster key, which permits every change.
     let is_change = !method.is_safe() || needs == Needs::Admin;
     let (caller, failed) = log_in(app, &head, needs, is_change).await;
-    let claimed = failed.as_ref().and_then(|_| Some(Credentials::of(&head.headers, &uri)?.name()));
+    let claimed =
+        failed.as_ref().and_then(|_| Some(Credentials::of(&head.headers, &uri)?.name(&app.auth)));
     let denied = match failed {
         Some(_) if !caller.has(needs) || (app.auth.required && needs != Needs::Nothing) => failed,
         Some(Denied(reason, _)) => {
@@ -78,7 +81,9 @@ pub(super) async fn authorize<F: Future<Output = Response>>(
     let response = match denied {
         Some(Denied(reason, error)) => {
             app.auth.refusals.add(reason);
-            error.compact()
+            // With 401, a browser shows its login dialog, and again for each file of a page.
+            let is_shown = is_page(uri.path()) && error.status != StatusCode::UNAUTHORIZED;
+            if is_shown { error_page(error) } else { error.compact() }
         }
         None => actor.clone().run(next(caller, Request::from_parts(head, body))).await,
     };
@@ -135,6 +140,7 @@ fn refuse(app: &App, caller: &Caller, needs: Needs, method: &Method, path: &str)
         (Identity::Anonymous, _) => {
             ("none", "unable to parse authentication credentials".to_owned())
         }
+        _ if is_page(path) => return Some(Denied("permission", error)),
         (_, method) => {
             let privilege = match *method {
                 Method::GET | Method::HEAD => "read",
@@ -282,12 +288,13 @@ impl Credentials {
         })
     }
 
-    /// The user that they claim to be for; empty for a token.
-    fn name(self) -> String {
+    /// The user that they claim to be for. It is empty unless that user exists, because any other
+    /// name may be a secret that was typed into the wrong field.
+    fn name(self, auth: &Auth) -> String {
         match self {
-            Self::Password(name, _) => name,
+            Self::Password(name, _) if auth.user(&name).is_some() => name,
             Self::Subscriber(_) => SUBSCRIBER.to_owned(),
-            Self::Bearer(_) => String::new(),
+            Self::Password(..) | Self::Bearer(_) => String::new(),
         }
     }
 

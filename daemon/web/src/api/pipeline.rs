@@ -10,7 +10,7 @@ use app::status::problems::Problems;
 use axum::extract::{DefaultBodyLimit, MatchedPath, Request, State};
 use axum::http::{Extensions, HeaderMap};
 use axum::middleware::{Next, from_fn_with_state};
-use axum::response::Response;
+use axum::response::{IntoResponse as _, Response};
 use axum::{Extension, Router};
 use futures::future::BoxFuture;
 use host::access::auth::permissions::{Caller, Needs};
@@ -19,8 +19,9 @@ use tower_http::CompressionLevel;
 use tower_http::compression::CompressionLayer;
 use tower_http::compression::predicate::{Predicate as _, SizeAbove};
 
+use super::request::Params;
 use super::response::{ApiError, Streamed};
-use super::routes::{self, Route, RouteNeeds};
+use super::routes::{self, Route, RouteRules};
 use super::{ErrorPage, frame, login, write};
 
 /// With this header, a definition never gets the permission `exec`. `kapacitor import` sends it.
@@ -45,7 +46,7 @@ impl Api {
         let gzip = CompressionLayer::new().gzip(true).quality(CompressionLevel::Fastest);
         let mut all = routes::all();
         all.extend(page_routes);
-        let stages = Arc::new(Stages { app: app.clone(), needs: RouteNeeds::of(&all), error_page });
+        let stages = Arc::new(Stages { app: app.clone(), rules: RouteRules::of(&all), error_page });
         let router = all
             .into_iter()
             .fold(Router::new(), |router, route| router.route(&route.path, route.handler))
@@ -75,7 +76,7 @@ impl Responder for Api {
 
 struct Stages {
     app: Arc<App>,
-    needs: RouteNeeds,
+    rules: RouteRules,
     error_page: ErrorPage,
 }
 
@@ -89,7 +90,7 @@ impl Stages {
     ) -> impl Future<Output = Response> {
         let app = &*self.app;
         frame::frame(app, self.error_page, request, move |request| {
-            login::authorize(app, needs, request, move |caller, request| {
+            login::authorize(app, self.error_page, needs, request, move |caller, request| {
                 unread_responses::limit(&app.unread, request, move |request| {
                     bodies::charge(&app.bodies, request, move |request| handler(caller, request))
                 })
@@ -102,12 +103,18 @@ impl Stages {
 /// that caller's right to run programs.
 async fn routed(State(stages): State<Arc<Stages>>, request: Request, next: Next) -> Response {
     let route = request.extensions().get::<MatchedPath>();
-    let needs = stages.needs.find(request.method(), route.map(MatchedPath::as_str));
+    let (needs, accepted) = stages.rules.find(request.method(), route.map(MatchedPath::as_str));
     let handler = |caller: Caller, mut request: Request| {
         let declines = request.headers().contains_key(DECLINES_EXEC);
         request.extensions_mut().insert(stages.app.host_right.of(&caller, declines));
         request.extensions_mut().insert(caller);
-        next.run(request)
+        let checked = accepted.map_or(Ok(()), |accepted| Params::of(request.uri()).check(accepted));
+        async move {
+            match checked {
+                Ok(()) => next.run(request).await,
+                Err(error) => error.into_response(),
+            }
+        }
     };
     stages.run(needs, request, handler).await
 }

@@ -7,27 +7,34 @@ use ipnet::IpNet;
 
 use crate::config::Auth;
 
-/// `[auth] trusted-proxies` and `user-header`.
+/// `[auth] trusted-proxies`, `sign-on-proxies` and `user-header`.
 pub struct Proxies {
     trusted: Vec<IpNet>,
+    /// Only these may name the user, because a load balancer passes on whatever header it gets.
+    sign_on: Vec<IpNet>,
     user_header: Option<String>,
 }
 
 impl Proxies {
     pub(crate) fn new(config: &Auth) -> Self {
-        Self { trusted: config.trusted_proxies.clone(), user_header: config.user_header.clone() }
+        Self {
+            trusted: config.trusted_proxies.clone(),
+            sign_on: config.sign_on_proxies.clone(),
+            user_header: config.user_header.clone(),
+        }
     }
 
     fn trusts(&self, address: IpAddr) -> bool {
-        self.trusted.iter().any(|network| network.contains(&address))
+        self.trusted.iter().chain(&self.sign_on).any(|network| network.contains(&address))
     }
 
-    /// The user that a trusted proxy has named. If there are two names, the client has sent one, so
+    /// The user that a sign-on proxy has named. If there are two names, the client has sent one, so
     /// neither counts.
     pub fn user<'a>(&self, peer: IpAddr, headers: &'a HeaderMap) -> Option<&'a str> {
         let mut names = headers.get_all(self.user_header.as_ref()?).iter();
         let name = names.next()?.to_str().ok()?;
-        (self.trusts(peer) && !name.is_empty() && names.next().is_none()).then_some(name)
+        let may_name = self.sign_on.iter().any(|network| network.contains(&peer));
+        (may_name && !name.is_empty() && names.next().is_none()).then_some(name)
     }
 
     /// The address of the client: the last one on the way here that is not a trusted proxy.
@@ -52,9 +59,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_trusted_proxies_name_the_user_and_the_client() {
-        let trusted = vec!["10.0.0.0/24".parse().expect("a network")];
-        let proxies = Proxies { trusted, user_header: Some("X-User".into()) };
+    fn only_sign_on_proxies_name_the_user_and_all_trusted_ones_the_client() {
+        let [trusted, sign_on] =
+            ["10.0.0.2/32", "10.0.0.1/32"].map(|text| vec![text.parse().expect("a network")]);
+        let proxies = Proxies { trusted, sign_on, user_header: Some("X-User".into()) };
         type Case = (
             &'static str,
             &'static [&'static str],
@@ -62,7 +70,8 @@ mod tests {
             Option<&'static str>,
             &'static str,
         );
-        let cases: [Case; 7] = [
+        let cases: [Case; 8] = [
+            ("10.0.0.2", &["ann"], "192.0.2.1", None, "192.0.2.1"),
             ("10.0.0.1", &["ann"], "192.0.2.1", Some("ann"), "192.0.2.1"),
             ("10.0.1.1", &["ann"], "192.0.2.1", None, "10.0.1.1"),
             ("10.0.0.1", &["boss", "ann"], "192.0.2.9, 192.0.2.1", None, "192.0.2.1"),

@@ -83,7 +83,10 @@ pub(super) static SECTIONS: &[ConfigSection] = &[
         /// HTTP header in which a proxy names the user that it has logged in, such as
         /// X-Forwarded-User. Users get their permissions from the users-file.
         "user-header" = Text("");
-        /// Addresses or networks of the proxies whose user-header and X-Forwarded-For are believed.
+        /// Addresses or networks of the proxies that set user-header in every request. Their
+        /// X-Forwarded-For is believed, too.
+        "sign-on-proxies" = List(&[]);
+        /// Addresses or networks of the load balancers whose X-Forwarded-For is believed.
         "trusted-proxies" = List(&[]);
     }),
     ConfigSection::table("config-override", "Configuration changes through the API.").with(keys! {
