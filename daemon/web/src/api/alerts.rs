@@ -23,7 +23,7 @@ pub(super) fn routes() -> Vec<Route> {
     vec![
         route("GET /alerts", Read, list),
         route("DELETE /alerts", Api, end_matching),
-        route("DELETE /alerts/topics/{topic}/events/{*id}", Api, end_event),
+        route("DELETE /alerts/topics/{topic}/events/{*id}", Api, end_event).only(&[]),
     ]
 }
 

@@ -1579,7 +1579,7 @@ components:
       schema: {type: array, items: {type: string}}
       example: [host=db*]
     level: {name: level, in: query, schema: {$ref: '#/components/schemas/Level'}, example: CRITICAL}
-    dryRun: {name: dry-run, in: query, description: 'Validate, and change nothing.', schema: {type: boolean}}
+    dryRun: {name: dry-run, in: query, description: 'Validate, and change nothing. Operations without this parameter refuse it.', schema: {type: boolean}}
     minLevel: {name: min-level, in: query, schema: {$ref: '#/components/schemas/Level'}, example: OK}
     scriptFormat:
       name: script-format

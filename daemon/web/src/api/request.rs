@@ -11,6 +11,19 @@ use serde::de::DeserializeOwned;
 
 use super::response::{ApiError, ApiResult};
 
+/// The parameters of a login, which every route takes.
+const LOGIN: [&str; 2] = ["u", "p"];
+
+const DRY_RUN: &str = "dry-run";
+
+/// The query parameters that a route accepts.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Accepted {
+    /// `None` if it ignores unknown ones, as the original does, or if its handler refuses them.
+    pub(super) names: Option<&'static [&'static str]>,
+    pub(super) has_dry_run: bool,
+}
+
 /// The decoded query parameters, in order.
 pub(crate) struct Params(pub(crate) Vec<(String, String)>);
 
@@ -40,22 +53,48 @@ impl Params {
     /// Reads a selector. Refuses parameters that are not among the route's `others`, because a
     /// misspelt one would select too much.
     pub(super) fn selector(&self, others: &[&str]) -> ApiResult<Selector> {
-        const LOGIN: [&str; 2] = ["u", "p"];
-        let known = [&Selector::PARAMETERS[..], others].concat();
-        let mut names = self.pairs().map(|(name, _)| name);
-        if let Some(name) = names.find(|name| !known.contains(name) && !LOGIN.contains(name)) {
-            let known = known.join(", ");
-            return Err(ApiError::bad(format!(
-                "unknown parameter {name:?}: expected one of {known}"
-            )));
-        }
+        self.refuse_unknown(&[&Selector::PARAMETERS[..], others].concat())?;
         Selector::parse(self.pairs()).map_err(ApiError::bad)
+    }
+
+    /// Refuses what the route would ignore. Whatever looks like a request for a dry run gets one, or
+    /// is refused.
+    pub(super) fn check(&self, accepted: Accepted) -> ApiResult<()> {
+        let mut dry_runs = self.pairs().filter(|(name, _)| resembles_dry_run(name));
+        match (dry_runs.next(), dry_runs.next()) {
+            (None, _) => {}
+            _ if !accepted.has_dry_run => {
+                return Err(ApiError::bad("this operation has no dry run; nothing was changed"));
+            }
+            (Some((DRY_RUN, "true" | "false")), None) => {}
+            _ => return Err(ApiError::bad("write dry-run=true or dry-run=false, once")),
+        }
+        accepted.names.map_or(Ok(()), |names| self.refuse_unknown(names))
+    }
+
+    fn refuse_unknown(&self, known: &[&str]) -> ApiResult<()> {
+        let mut names = self.pairs().map(|(name, _)| name);
+        let Some(name) = names.find(|name| !known.contains(name) && !LOGIN.contains(name)) else {
+            return Ok(());
+        };
+        let expected = if known.is_empty() {
+            "none".to_owned()
+        } else {
+            format!("one of {}", known.join(", "))
+        };
+        Err(ApiError::bad(format!("unknown parameter {name:?}: expected {expected}")))
     }
 
     /// True if the request is only to be validated.
     pub(super) fn is_dry_run(&self) -> bool {
-        self.get("dry-run") == "true"
+        self.get(DRY_RUN) == "true"
     }
+}
+
+/// True also for `dry_run`, and for the `dryRun` of Kubernetes.
+fn resembles_dry_run(name: &str) -> bool {
+    let letters = name.bytes().filter(u8::is_ascii_alphabetic);
+    letters.map(|letter| letter.to_ascii_lowercase()).eq(*b"dryrun")
 }
 
 /// Decodes a body that must be a JSON object.

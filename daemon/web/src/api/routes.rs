@@ -13,6 +13,7 @@ use host::access::auth::permissions::Needs::{
     self, Admin, Any, Api, ConfigApi, Nothing, Read, Silence, Subscription, WritePoints,
 };
 
+use super::request::Accepted;
 use super::response::ApiError;
 use super::{
     acknowledgements, alerts, apply, cluster, config, debug_vars, doctor, explain, history,
@@ -24,7 +25,22 @@ pub struct Route {
     method: Method,
     pub(super) path: String,
     needs: Needs,
+    accepted: Accepted,
     pub(crate) handler: MethodRouter<Arc<App>>,
+}
+
+impl Route {
+    /// Refuses all query parameters but these. For routes that the original does not have.
+    pub(super) fn only(mut self, names: &'static [&'static str]) -> Self {
+        self.accepted.names = Some(names);
+        self
+    }
+
+    /// Other routes refuse a request for a dry run.
+    pub(super) fn with_dry_run(mut self) -> Self {
+        self.accepted.has_dry_run = true;
+        self
+    }
 }
 
 /// `line` is a method and a path, such as `GET /tasks`.
@@ -36,7 +52,7 @@ pub(crate) fn route<T: 'static>(
     let (method, path) = line.split_once(' ').expect("a method and a path");
     let method: Method = method.parse().expect("a method");
     let handler = on(MethodFilter::try_from(method.clone()).expect("a standard method"), handler);
-    Route { method, path: path.to_owned(), needs, handler }
+    Route { method, path: path.to_owned(), needs, accepted: Accepted::default(), handler }
 }
 
 /// The paths to which line protocol can be posted.
@@ -82,27 +98,27 @@ fn v1() -> impl Iterator<Item = Route> {
         route("GET /live", Nothing, server::ping),
         route("GET /ready", Nothing, server::ready),
         route("POST /loglevel", Api, server::loglevel),
-        route("GET /problems", Read, problems::list),
+        route("GET /problems", Read, problems::list).only(&[]),
         route("POST /subscriptions", Api, server::subscriptions),
         route("GET /debug/vars", Read, debug_vars::vars),
-        route("POST /apply", Api, apply::post),
-        route("GET /influxdb/query", Api, influxdb_query::get),
-        route("GET /managed", Api, managed::list),
-        route("POST /managed", Admin, managed::change),
-        route("GET /silences", Read, silences::list),
-        route("POST /silences", Silence, silences::create),
-        route("PATCH /silences/{id}", Silence, silences::change),
-        route("DELETE /silences/{id}", Silence, silences::end),
-        route("GET /acknowledgements", Read, acknowledgements::list),
-        route("POST /acknowledgements", Silence, acknowledgements::create),
+        route("POST /apply", Api, apply::post).only(&["dry-run"]).with_dry_run(),
+        route("GET /influxdb/query", Api, influxdb_query::get).only(&["q", "cluster", "chunked"]),
+        route("GET /managed", Api, managed::list).only(&[]),
+        route("POST /managed", Admin, managed::change).only(&[]),
+        route("GET /silences", Read, silences::list).only(&[]),
+        route("POST /silences", Silence, silences::create).only(&[]),
+        route("PATCH /silences/{id}", Silence, silences::change).only(&[]),
+        route("DELETE /silences/{id}", Silence, silences::end).only(&[]),
+        route("GET /acknowledgements", Read, acknowledgements::list).only(&[]),
+        route("POST /acknowledgements", Silence, acknowledgements::create).only(&[]),
         route("DELETE /acknowledgements", Silence, acknowledgements::delete),
         route("GET /history", Read, history::get),
         route("GET /explain", Api, explain::get),
-        route("GET /cluster", Read, cluster::get),
-        route("GET /cluster/check", Read, check),
-        route("POST /cluster/invitation", Admin, cluster::invite),
-        route("POST /cluster/members", Admin, cluster::add),
-        route("DELETE /cluster/members/{id}", Admin, cluster::remove),
+        route("GET /cluster", Read, cluster::get).only(&[]),
+        route("GET /cluster/check", Read, check).only(&["member"]),
+        route("POST /cluster/invitation", Admin, cluster::invite).only(&[]),
+        route("POST /cluster/members", Admin, cluster::add).only(&[]),
+        route("DELETE /cluster/members/{id}", Admin, cluster::remove).only(&[]),
         route("GET /config", ConfigApi, config::sections),
         route("GET /config/", ConfigApi, config::without_section),
         route("POST /config/", ConfigApi, config::without_section),
@@ -112,7 +128,7 @@ fn v1() -> impl Iterator<Item = Route> {
         route("GET /service-tests/{name}", Api, service_tests::get),
         route("POST /service-tests/{name}", Api, service_tests::run),
         route("GET /storage/backup", Admin, storage::backup),
-        route("POST /storage/restore", Admin, restore),
+        route("POST /storage/restore", Admin, restore).only(&[]),
         route("GET /storage/stores", Api, storage::stores),
         route("POST /storage/stores/{name}", Api, storage::change),
         route("GET /users", Api, users::list),
@@ -139,28 +155,29 @@ pub(super) fn missing_id(path: &str, name: &'static str) -> Vec<Route> {
     ["GET", "PATCH", "DELETE"].map(|method| route(&format!("{method} {path}"), Api, reject)).into()
 }
 
-/// What each route needs, by its path as the router has it.
-pub(super) struct RouteNeeds(BTreeMap<String, Vec<(Method, Needs)>>);
+/// What each route needs and accepts, by its path as the router has it.
+pub(super) struct RouteRules(BTreeMap<String, Vec<(Method, Needs, Accepted)>>);
 
-impl RouteNeeds {
+impl RouteRules {
     pub(super) fn of(routes: &[Route]) -> Self {
         let mut by_path: BTreeMap<_, Vec<_>> = BTreeMap::new();
-        for Route { method, path, needs, .. } in routes {
-            by_path.entry(path.clone()).or_default().push((method.clone(), *needs));
+        for Route { method, path, needs, accepted, .. } in routes {
+            by_path.entry(path.clone()).or_default().push((method.clone(), *needs, *accepted));
         }
         Self(by_path)
     }
 
     /// `path` is `None` if no route has matched.
-    pub(super) fn find(&self, method: &Method, path: Option<&str>) -> Needs {
+    pub(super) fn find(&self, method: &Method, path: Option<&str>) -> (Needs, Option<Accepted>) {
         // Browsers send CORS preflight requests without credentials.
         if method == Method::OPTIONS {
-            return Nothing;
+            return (Nothing, None);
         }
         let method = if method == Method::HEAD { &Method::GET } else { method };
         let mut routes = path.and_then(|path| self.0.get(path)).into_iter().flatten();
+        let found = routes.find(|(known, ..)| known == method);
         // An unknown path tells strangers nothing.
-        routes.find(|(known, _)| known == method).map_or(Read, |(_, needs)| *needs)
+        found.map_or((Read, None), |(_, needs, accepted)| (*needs, Some(*accepted)))
     }
 }
 

@@ -34,13 +34,13 @@ const HIDDEN: &str = "// Log in with the permission \"api\" to see the script an
 pub(super) fn routes() -> Vec<Route> {
     let mut routes = vec![
         route("GET /tasks", Read, list_tasks),
-        route("POST /tasks", Api, create_task),
+        route("POST /tasks", Api, create_task).with_dry_run(),
         route("GET /tasks/{*path}", Read, get_task),
         route("PATCH /tasks/{*path}", Api, patch_task),
         route("POST /tasks/{*path}", Api, reload_task),
         route("DELETE /tasks/{*path}", Api, delete_task),
         route("GET /templates", Api, list_templates),
-        route("POST /templates", Api, create_template),
+        route("POST /templates", Api, create_template).with_dry_run(),
         route("GET /templates/{*path}", Api, get_template),
         route("PATCH /templates/{*path}", Api, patch_template),
         route("DELETE /templates/{*path}", Api, delete_template),
