@@ -7,6 +7,8 @@ use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::{Map, Value};
 
+use crate::placeholder::{Placeholder, REDACTED, refuse_redacted};
+
 /// A topic handler as the user defined it. The JSON form is
 /// `{id, topic, kind, options, match, notify}`; missing members are empty and unknown ones are
 /// ignored.
@@ -104,9 +106,6 @@ pub struct ManagedHandler {
     pub revision: String,
 }
 
-/// Shown in place of a secret.
-pub const REDACTED: &str = "[REDACTED]";
-
 /// A malformed spec (HTTP 400, `invalid handler spec: …`).
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidSpec {
@@ -117,6 +116,8 @@ pub enum InvalidSpec {
     Kind,
     #[error("handler spec is too large, at most {MAX_SPEC_BYTES} bytes are allowed")]
     TooLarge,
+    #[error(transparent)]
+    Placeholder(#[from] Placeholder),
 }
 
 /// Maximum size of a spec as JSON.
@@ -131,7 +132,8 @@ impl HandlerSpec {
         HandlerName { topic: self.topic.as_str().into(), handler: self.id.as_str().into() }
     }
 
-    /// Checks id, topic and kind. Options and match are checked by `notify::Handler::compile`.
+    /// Checks id, topic and kind, and that no secret is hidden. `notify::Handler::compile` checks
+    /// options and match.
     pub fn validate(&self) -> Result<(), InvalidSpec> {
         check_name("handler ID", &self.id, "-._")
             .and_then(|()| check_name("topic ID", &self.topic, "-.:_"))
@@ -142,7 +144,7 @@ impl HandlerSpec {
         if self.to_json().len() > MAX_SPEC_BYTES {
             return Err(InvalidSpec::TooLarge);
         }
-        Ok(())
+        Ok(refuse_redacted(&self.options)?)
     }
 
     /// Callers prefix the error with `invalid handler json: `.

@@ -14,6 +14,7 @@ mod condition_values;
 mod event;
 mod inhibition;
 mod level;
+mod placeholder;
 mod position;
 mod reading;
 mod source;
@@ -46,10 +47,11 @@ pub use event::{
 pub use glob::{BadPattern, Glob};
 pub use group::{AlertGroup, GroupedAlert, Occasion, Title, mentions};
 pub use handler_spec::{
-    HandlerMatch, HandlerName, HandlerSpec, InvalidSpec, MAX_SPEC_BYTES, ManagedHandler, REDACTED,
+    HandlerMatch, HandlerName, HandlerSpec, InvalidSpec, MAX_SPEC_BYTES, ManagedHandler,
 };
 pub use inhibition::{Inhibitions, Participant};
 pub use level::{InvalidLevel, Level};
+pub use placeholder::{Placeholder, REDACTED, refuse_placeholders, refuse_redacted};
 pub use position::{Position, Positions};
 pub use reading::Reading;
 pub use report::{GroupKey, Report, ReportedAlert};

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 
-use alert::HandlerSpec;
+use alert::{HandlerSpec, Placeholder, refuse_placeholders};
 use engine::Plan;
 use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt as _;
@@ -185,6 +185,11 @@ fn check_handler(handler: &KapacitorHandlerSpec) -> Result<Needs, String> {
         return Err(format!("spec.options has more than {MAX_SECRETS} values from Secrets"));
     }
     spec.validate().map_err(|error| format!("spec: {error}"))?;
+    if let Err(Placeholder::Reference(option)) = refuse_placeholders(&spec.kind, &spec.options) {
+        return Err(format!(
+            "spec.options.{option} has ${{NAME}}, which is not filled in here: use secretKeyRef"
+        ));
+    }
     match Handler::compile(Arc::new(spec)) {
         Ok(_) => {}
         // The cause may be the placeholder for a Secret. Members check the real value.

@@ -98,6 +98,7 @@ fn mistakes_name_their_field_and_position() {
         ("Handler", "{topic: a, kind: slack, match: [team=db, level=CRITICAL]}".to_owned()),
         ("Handler", "{topic: a, kind: slack, match: [team=db, team]}".to_owned()),
         ("Handler", "{topic: a, kind: slack, match: [5]}".to_owned()),
+        ("Handler", "{topic: a, kind: slack, options: {url: 'https://a/${KEY}'}}".to_owned()),
         ("Handler", format!("{{topic: a, kind: slack, options: {{uri: {secret}}}}}")),
         ("Handler", format!("{{topic: a, kind: log, options: {{path: {secret}}}}}")),
         (
@@ -121,6 +122,7 @@ fn mistakes_name_their_field_and_position() {
         valid
         spec.match: invalid matcher `team` at column 5: expected one of =, !=, =~ and !~
         spec.match must be a list such as [team=db, level=CRITICAL], or a lambda
+        spec.options.url has ${NAME}, which is not filled in here: use secretKeyRef
         spec.options: failed to decode options into *slack.HandlerConfig: unknown option "uri" (known: workspace, channel, username, icon-emoji, url, token)
         valid
         spec.options.url: invalid secretKeyRef: expected {name: NAME, key: KEY}

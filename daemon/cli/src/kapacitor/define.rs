@@ -105,13 +105,9 @@ async fn template(call: Call) -> CommandResult {
 
 async fn handler(call: Call) -> CommandResult {
     let [name] = call.exactly("Must provide a path to a handler file.")?;
-    let mut spec: HandlerSpec = file::decode_definition(name, &HandlerSpec::KEYS)?;
+    let spec: HandlerSpec = file::decode_definition(name, &HandlerSpec::KEYS)?;
     spec.validate().map_err(|why| format!("invalid handler spec: {why}"))?;
-    let mut notes = call.client()?.define_handler(&spec).await?;
-    if client::secrets::fill(&mut spec, |name| Ok(name.to_owned())).is_ok() && spec.has_secrets() {
-        notes.push("${NAME} was stored as it is: only `kapacitor apply` fills in secrets".into());
-    }
-    Ok(Output::notes(notes))
+    Ok(Output::notes(call.client()?.define_handler(&spec).await?))
 }
 
 /// Adds the line of `-tick` that a member's error is about. The API returns only a text, so the

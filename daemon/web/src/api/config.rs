@@ -75,6 +75,9 @@ pub(crate) async fn update(
     };
     // Parse a map first, because serde would also accept a list for a struct.
     let update: Map<String, Json> = serde_json::from_slice(&body).map_err(undecoded)?;
+    for options in update.values().filter_map(Json::as_object) {
+        alert::refuse_redacted(options).map_err(ApiError::bad)?;
+    }
     let update = Update::deserialize(Json::Object(update)).map_err(undecoded)?;
     // Spawned, so that the change completes even if the client disconnects.
     let change = tokio::spawn(Actor::current().run(async move {
@@ -128,7 +131,9 @@ fn show_options(keys: &[ConfigKey], element: &Map<String, Json>) -> Json {
         (KeyType::Table(keys), Json::Object(table)) => show_options(keys, table),
         (_, value) if !value.is_string() && is_empty(key, value) => Json::Null,
         // Headers and the like may contain secrets.
-        (KeyType::Map, Json::Object(map)) => map.keys().map(|name| (name, "[REDACTED]")).collect(),
+        (KeyType::Map, Json::Object(map)) => {
+            map.keys().map(|name| (name, alert::REDACTED)).collect()
+        }
         (_, value) => value.clone(),
     };
     let mut options: Json = keys.iter().map(|key| (api_name(key), show(key))).collect();

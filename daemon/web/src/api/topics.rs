@@ -3,7 +3,10 @@
 use std::fmt::Display;
 use std::sync::Arc;
 
-use alert::{EventState, Glob, HandlerSpec, Level, MAX_SPEC_BYTES, ManagedHandler, TopicStatus};
+use alert::{
+    EventState, Glob, HandlerSpec, Level, MAX_SPEC_BYTES, ManagedHandler, TopicStatus,
+    refuse_placeholders,
+};
 use app::App;
 use axum::body::Bytes;
 use axum::extract::{Extension, OriginalUri, Path};
@@ -38,12 +41,13 @@ pub(super) fn routes() -> Vec<Route> {
     let mut routes = vec![
         route("GET /alerts/topics", Read, list_topics),
         route("GET /alerts/topics/{topic}/events/{*id}", Read, get_event),
-        route("PUT /alerts/topics/{topic}/events/{*id}", Api, put_event),
+        route("PUT /alerts/topics/{topic}/events/{*id}", Api, put_event).only(&[]),
         route("GET /alerts/topics/{topic}/handlers/{*id}", Api, get_handler),
         route("PUT /alerts/topics/{topic}/handlers/{*id}", Api, put_handler),
         route("PATCH /alerts/topics/{topic}/handlers/{*id}", Api, patch_handler),
         route("DELETE /alerts/topics/{topic}/handlers/{*id}", Api, delete_handler),
-        route("POST /alerts/topics/{topic}/handler-tests/{*id}", Api, handler_tests::post),
+        route("POST /alerts/topics/{topic}/handler-tests/{*id}", Api, handler_tests::post)
+            .only(&[]),
     ];
     for end in ["", "/"] {
         let line = |start: &str| format!("{start}{end}");
@@ -52,7 +56,8 @@ pub(super) fn routes() -> Vec<Route> {
             route(&line("DELETE /alerts/topics/{topic}"), Api, delete_topic),
             route(&line("GET /alerts/topics/{topic}/events"), Read, list_events),
             route(&line("GET /alerts/topics/{topic}/handlers"), Read, list_handlers),
-            route(&line("POST /alerts/topics/{topic}/handlers"), Api, create_handler),
+            route(&line("POST /alerts/topics/{topic}/handlers"), Api, create_handler)
+                .with_dry_run(),
         ]);
     }
     routes
@@ -306,7 +311,8 @@ fn check(right: &HostRight, spec: HandlerSpec, context: &str) -> ApiResult<Arc<H
         modified_by: right.author.clone(),
         ..spec
     });
-    spec.validate().map_err(|e| ApiError::bad(format!("invalid handler spec: {e}")))?;
+    let valid = spec.validate().and_then(|()| Ok(refuse_placeholders(&spec.kind, &spec.options)?));
+    valid.map_err(|e| ApiError::bad(format!("invalid handler spec: {e}")))?;
     let handler = notify::Handler::compile(spec.clone());
     let handler = handler.map_err(|error| match error {
         notify::HandlerError::Matcher(_) => ApiError::bad(format!("{context}: {error}")),

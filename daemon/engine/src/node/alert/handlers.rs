@@ -65,8 +65,10 @@ impl InlineHandler {
         true
     }
 
-    /// Rejects a reserved header. All other options are checked when the task starts.
+    /// Rejects a reserved header and stand-ins for secrets. All else is checked when the task starts.
     pub(super) fn validate(&self) -> Result<(), String> {
+        alert::refuse_placeholders(self.kind.name, &self.options)
+            .map_err(|error| format!("invalid {}: {error}", self.kind.name))?;
         let mut headers =
             self.options.get("headers").and_then(Value::as_object).into_iter().flatten();
         let error = format!("invalid {}: cannot set 'authenticate' header", self.kind.name);

@@ -1,0 +1,76 @@
+//! Texts that stand in for a secret. One that is taken for the secret itself would show only at the
+//! next incident, so it is refused.
+
+use serde_json::{Map, Value};
+
+/// Shown in place of a secret.
+pub const REDACTED: &str = "[REDACTED]";
+
+/// An option whose value is not the secret that its author meant.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum Placeholder {
+    #[error("option {0} is {REDACTED}, which only hides a secret: give its value")]
+    Redacted(String),
+    #[error(
+        "option {0} refers to a secret as ${{NAME}}, which works only in the handler files of \
+         `kapacitor apply` and of the load directory"
+    )]
+    Reference(String),
+}
+
+/// Refuses options that were read from the API with their secrets hidden.
+pub fn refuse_redacted(options: &Map<String, Value>) -> Result<(), Placeholder> {
+    find(options, |text| text == REDACTED).map_or(Ok(()), |name| Err(Placeholder::Redacted(name)))
+}
+
+/// For the options of a handler of this kind, where nothing fills in secrets.
+pub fn refuse_placeholders(kind: &str, options: &Map<String, Value>) -> Result<(), Placeholder> {
+    refuse_redacted(options)?;
+    // The arguments of a program may be meant for a shell.
+    let reference = find(options, has_reference).filter(|_| kind != "exec");
+    reference.map_or(Ok(()), |name| Err(Placeholder::Reference(name)))
+}
+
+/// The first option with such a text.
+fn find(options: &Map<String, Value>, is_match: fn(&str) -> bool) -> Option<String> {
+    options.iter().find(|(_, value)| has_text(value, is_match)).map(|(name, _)| name.clone())
+}
+
+fn has_text(value: &Value, is_match: fn(&str) -> bool) -> bool {
+    match value {
+        Value::String(text) => is_match(text),
+        Value::Array(items) => items.iter().any(|item| has_text(item, is_match)),
+        Value::Object(fields) => fields.values().any(|field| has_text(field, is_match)),
+        _ => false,
+    }
+}
+
+fn has_reference(text: &str) -> bool {
+    text.split("${").skip(1).any(|after| {
+        let rest = after.trim_start_matches(|c: char| c.is_ascii_alphanumeric() || c == '_');
+        rest.len() < after.len() && rest.starts_with('}')
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_stand_in_is_found_at_any_depth_and_other_dollar_signs_are_text() {
+        let redacted = Err(Placeholder::Redacted("o".to_owned()));
+        let reference = Err(Placeholder::Reference("o".to_owned()));
+        for (kind, value, expect) in [
+            ("post", json!({"Authorization": REDACTED}), &redacted),
+            ("exec", json!(["-k", REDACTED]), &redacted),
+            ("post", json!("https://hooks/${DB_KEY}/x"), &reference),
+            ("exec", json!(["-c", "echo ${HOME}"]), &Ok(())),
+            ("post", json!("costs ${{ .Value }}, ${} or $5"), &Ok(())),
+        ] {
+            let options = Map::from_iter([("o".to_owned(), value)]);
+            assert_eq!(&refuse_placeholders(kind, &options), expect, "{options:?}");
+        }
+    }
+}
