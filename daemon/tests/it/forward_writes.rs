@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use crate::cluster::{all_see, cluster, define_on_all};
+use crate::cluster::{add_invited, all_see, cluster, define_on_all, remove};
 use crate::daemon::{ALERT, Daemon, MIRROR, alerts_in, holds_nothing, metric};
 use crate::http_client::{Answer, request};
 use crate::wait::{same, until};
@@ -92,4 +92,24 @@ async fn a_member_that_is_away_misses_points_which_is_counted() {
         same(&text.contains("kapacitor_points_received_total"), &true)
     })
     .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_removed_member_refuses_writes_until_it_is_added_or_gets_a_task() {
+    let mut members = cluster(3).await;
+    define_on_all(&members, "alert", ALERT).await;
+    let status = async |member: &Daemon| post(member, V1, "cpu value=1").await.status;
+    for removed in &members[1..] {
+        remove(&members[0], &removed.handle().member().to_string()).await.success();
+        removed.shows("/kapacitor/v1/cluster", "uninitialized").await;
+        assert_eq!(status(removed).await, 503);
+    }
+    members[1].restart().await;
+    assert_eq!(status(&members[1]).await, 503);
+
+    add_invited(&members[0], &members[1]).await;
+    members[2].define("own", ALERT).await;
+    for member in &members {
+        until("it takes writes", async || same(&status(member).await, &204)).await;
+    }
 }

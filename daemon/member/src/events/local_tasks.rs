@@ -51,6 +51,11 @@ impl LocalTasks {
         self.announced().filter(|id| !self.stopped.contains(*id))
     }
 
+    /// True if a task runs that does not belong to a cluster that this member has left.
+    pub(crate) fn runs_own_task(&self) -> bool {
+        self.running().any(|id| !self.is_left_behind(id))
+    }
+
     pub(crate) fn is_running(&self, id: &str) -> bool {
         self.topics_if_running(id).is_some()
     }

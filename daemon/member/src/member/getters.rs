@@ -57,6 +57,15 @@ impl Member {
         self.membership.identity.epoch > 0
     }
 
+    /// True if it was removed, and since then has neither been added nor been put to use by itself.
+    /// Points that are meant for a cluster would be lost here.
+    pub fn is_out_of_service(&self) -> bool {
+        let has_left = self.was_removed() && self.state() == ClusterState::Uninitialized;
+        let is_used =
+            || self.readiness() != Readiness::Joining && self.events.tasks().runs_own_task();
+        self.membership.is_removed() || (has_left && !is_used())
+    }
+
     pub fn state(&self) -> ClusterState {
         self.membership.identity.state
     }

@@ -129,6 +129,11 @@ impl Membership {
         }
     }
 
+    /// True from its removal until it has left its cluster.
+    pub(super) fn is_removed(&self) -> bool {
+        matches!(self.phase, Phase::Removed { .. })
+    }
+
     pub(super) fn is_handing_over(&self) -> bool {
         matches!(self.phase, Phase::Draining { .. } | Phase::Removed { .. })
     }

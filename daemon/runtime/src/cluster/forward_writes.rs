@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use gossip::LogRateLimit;
 use host::system::clock;
-use member::{Callee, Member};
+use member::Callee;
 use model::MemberId;
 use parking_lot::Mutex;
 use rpc::{Call, Request, Write};
@@ -47,9 +47,9 @@ impl Forwarder {
         Self { member, caller, may_be_up, unawaited, missed: Arc::default() }
     }
 
-    /// The members to forward writes to.
-    pub async fn others(&self) -> Result<Vec<Callee>, Gone> {
-        self.member.look(Member::others).await
+    /// The members to forward writes to. Returns `None` if this one was removed from its cluster.
+    pub async fn others(&self) -> Result<Option<Vec<Callee>>, Gone> {
+        self.member.look(|member| (!member.is_out_of_service()).then(|| member.others())).await
     }
 
     /// Returns once every member that is up has accepted or missed the write.

@@ -7,7 +7,7 @@ use app::App;
 use axum::Extension;
 use axum::body::Bytes;
 use axum::extract::{DefaultBodyLimit, FromRequest as _, Request};
-use axum::http::{StatusCode, Uri, header};
+use axum::http::{HeaderValue, StatusCode, Uri, header};
 use axum::response::Response;
 use host::access::auth::permissions::Caller;
 use host::access::listener::BODY_LIMIT;
@@ -23,8 +23,10 @@ use serde_json::json;
 
 use super::AppState;
 use super::frame::error_for;
-use super::request::Params;
+use super::request::{Accepted, Params};
 use super::response::{ApiError, ApiResult, compact, no_content};
+
+const REMOVED: &str = "this member was removed from its cluster: write to another one";
 
 /// Responds with 204 if all lines are valid. Otherwise it accepts the valid ones, and lists the
 /// others in the words of InfluxDB, after which Telegraf does not repeat the write.
@@ -66,11 +68,16 @@ pub(super) async fn write(
         let prefix = if points > 0 { "partial write: " } else { "" };
         Err(ApiError::bad(format!("{prefix}{errors}")))
     };
-    accept.await.map_or_else(|error| error_for(&uri, error), |()| no_content())
+    let mut response = accept.await.map_or_else(|error| error_for(&uri, error), |()| no_content());
+    // Behind a load balancer, a writer needs a new connection to reach another member.
+    if response.status() == StatusCode::SERVICE_UNAVAILABLE {
+        response.headers_mut().insert(header::CONNECTION, HeaderValue::from_static("close"));
+    }
+    response
 }
 
 async fn write_to_all(app: &App, write: Write) -> ApiResult<Written> {
-    let others = app.forwarder.others().await?;
+    let others = app.forwarder.others().await?.ok_or_else(|| ApiError::unavailable(REMOVED))?;
     // Each call to another member holds a copy of the body.
     let copies = app.bodies.reserve(write.lines.len() * others.len());
     let _copies = copies.ok_or_else(|| ApiError::unavailable(OVERLOADED))?;
@@ -105,6 +112,7 @@ impl From<WriteError> for ApiError {
 /// of the configuration.
 fn target(uri: &Uri, default_policy: &str) -> ApiResult<(Str, Str, Precision)> {
     let params = Params::of(uri);
+    params.check(Accepted::default())?;
     let (name, default_precision) = match uri.path().trim_start_matches("/cluster") {
         "/api/v2/write" => (params.get("bucket"), Precision::Nanos),
         "/api/v3/write_lp" => (params.get("db"), Precision::Auto),
