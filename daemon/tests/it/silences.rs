@@ -158,3 +158,26 @@ async fn withdrawn_acknowledgements_leave_room_for_definitions() {
     assert_eq!(member.get("/acknowledgements").await["acknowledgements"], json!([]));
     member.define_log_handler("other", "file", &member.path("alerts")).await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn without_a_login_a_silence_lasts_at_most_a_day_also_after_an_edit() {
+    let member = Daemon::start().await;
+    let day = json!({"match": ["host=a"], "begin": "2100-01-01T00:00:00Z", "end": "2100-01-02T00:00:00Z"});
+    let made = member.ask_anonymously("POST", "/silences", &day.to_string()).await.success().json();
+    let path = format!("/silences/{}", made["id"].as_str().expect("an id"));
+    for (name, value) in [
+        ("end", json!("2100-01-02T01:00:00Z")),
+        ("begin", json!("2099-12-31T23:00:00Z")),
+        ("during", json!(["Sun 02:00-04:00 UTC"])),
+        ("match", json!(["host=*"])),
+    ] {
+        let mut changed = day.clone();
+        changed[name] = value;
+        for (method, path) in [("POST", "/silences"), ("PATCH", &*path)] {
+            let answer = member.ask_anonymously(method, path, &changed.to_string()).await;
+            assert_eq!(answer.status, 401, "{method} {changed}");
+        }
+    }
+    let silences = member.get("/silences").await["silences"].clone();
+    assert_eq!((&silences[0]["end"], &silences[1]), (&day["end"], &json!(null)));
+}

@@ -90,11 +90,11 @@ impl Matcher {
     }
 
     /// True if it keeps no usual critical alert out. One that accepts a missing tag only makes
-    /// exceptions.
+    /// exceptions, and one that accepts any value may name a tag that all alerts have.
     pub(super) fn is_wide(&self) -> bool {
         match &self.field {
             Field::Level => self.allows_level(Level::Critical),
-            Field::Tag(name) if name != ALERT_NAME => self.accepts(""),
+            Field::Tag(name) if name != ALERT_NAME && self.accepts("") => true,
             _ => UNRELATED_VALUES.iter().all(|value| self.accepts(value)),
         }
     }

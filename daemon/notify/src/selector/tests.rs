@@ -134,7 +134,9 @@ fn wildcards_and_exceptions_alone_match_all_alerts() {
         ("match=level!=CRITICAL", false),
         ("match=task=~disk.*", false),
         ("topic=*&level=warning", false),
-        ("topic=*&tag=container=*", false),
+        ("tag=host=*", true),
+        ("match=host=~.+ team!=db", true),
+        ("tag=host=web*", false),
         ("alert=*a*", false),
         ("alert=??", false),
     ] {

@@ -27,7 +27,7 @@ const MAX_TOTAL_BYTES: usize = 2 << 20;
 /// For the same callers: the memory of the regular expressions of these silences.
 const MAX_TOTAL_REGEX_BYTES: usize = 16 << 20;
 
-/// Without a login, a silence of all alerts ends within a day, however often it is extended. The
+/// Without a login, a silence ends within a day of its start, however often it is extended. The
 /// extra minute allows for a client whose clock is fast.
 const MAX_ANONYMOUS_MUTING: Duration = Duration::from_secs(24 * 3600 + 60);
 
@@ -112,12 +112,14 @@ pub(crate) async fn find(app: &App, id: String) -> ApiResult<Silence> {
 }
 
 async fn check_limits(app: &App, caller: &Caller, silence: &Silence) -> ApiResult<()> {
-    let is_long = silence.end > silence.begin.min(clock::now()).plus(MAX_ANONYMOUS_MUTING);
     let selector = silence.selector.clone();
     let mutes_all = app.member.look(move |member| selects_all(member, &selector)).await?;
-    if mutes_all && is_long && caller.name().is_empty() {
+    // Otherwise one silence for each day could mute all alerts for good.
+    let start = if mutes_all { silence.begin.min(clock::now()) } else { silence.begin };
+    let is_long = silence.end > start.plus(MAX_ANONYMOUS_MUTING) || !silence.during.is_empty();
+    if is_long && caller.name().is_empty() {
         require(app, caller, Needs::Api).map_err(|denied| {
-            let text = format!("a silence of all alerts for more than a day: {}", denied.text);
+            let text = format!("a silence that recurs or lasts over a day: {}", denied.text);
             ApiError::new(denied.status, text)
         })?;
     }
