@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use e2e::program::run;
-use e2e::{Influxd, Member};
+use e2e::{Influxd, Member, until};
 
 use crate::problems::follow;
 
@@ -170,4 +170,8 @@ fn thresholds_are_compared_through_the_member() {
         let error = member.json(&format!("/influxdb/query?q={statement}")).expect_err(statement);
         assert!(error.contains("invalid query"), "{error}");
     }
+    until("the audit trail has the queries", || {
+        let log = member.log();
+        if log.contains(r#"verb=query object="SELECT"#) { Ok(()) } else { Err(log) }
+    });
 }

@@ -6,6 +6,7 @@ use axum::body::Body;
 use axum::response::IntoResponse as _;
 use engine::Query;
 use futures::StreamExt as _;
+use host::system::audit;
 use runtime::influxdb::query::relay;
 use tokio::sync::Semaphore;
 
@@ -17,6 +18,9 @@ use super::response::{ApiError, ApiResult, Streamed, text};
 /// megabyte of buffers.
 static RELAYS: Semaphore = Semaphore::const_new(8);
 
+/// Bytes of a query in the audit trail.
+const MAX_AUDITED: usize = 2_000;
+
 pub(super) async fn get(app: AppState, params: Params) -> ApiResult {
     let query = Query { influxdb: params.get("cluster").into(), statement: params.get("q").into() };
     let influxdbs = &app.influxdbs;
@@ -26,6 +30,7 @@ pub(super) async fn get(app: AppState, params: Params) -> ApiResult {
     let busy = |_| ApiError::unavailable("too many backtests are reading: try again later");
     let permit = RELAYS.try_acquire().map_err(busy)?;
     let chunked = params.get("chunked") == "true";
+    audit::record("query", alert::head(&params.get("q").into(), MAX_AUDITED));
     let response = relay(influxdbs, query, chunked).await.map_err(ApiError::bad)?;
     // The body is passed on as it arrives, and is never held as a whole.
     let chunks = Body::new(reqwest::Body::from(response)).into_data_stream();

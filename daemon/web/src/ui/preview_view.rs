@@ -93,6 +93,8 @@ impl View {
         let Self { app, task, editor, .. } = self;
         let draft = block_in_place(|| editor.read(fields, &app.tasks, task.as_ref(), right))?;
         let files = files::render(task.as_ref(), &draft.task);
+        let databases: Vec<_> = draft.task.dbrps.iter().map(|dbrp| &*dbrp.db).collect();
+        audit::record("preview", format_args!("a rule on {}", databases.join(", ")));
         // A new rule is its own current version, so that it runs only once.
         let current = task.as_ref().unwrap_or(&draft.task).clone();
         Ok((app.previews.start(current, draft, editor.length).await?, files))
