@@ -66,7 +66,6 @@ services:
       INFLUXDB_DATA_QUERY_LOG_ENABLED: "false"
       INFLUXDB_HTTP_LOG_ENABLED: "false"
       INFLUXDB_REPORTING_DISABLED: "true"
-    ports: ["127.0.0.1:8086:8086"]
     volumes:
       - influxdb:/var/lib/influxdb
 

@@ -119,6 +119,7 @@ class Telegraf:
 def test_the_file_binds_to_localhost_and_builds_with_our_rust():
     addresses = {port.get('host_ip') for service in read_services().values() for port in service.get('ports', [])}
     assert addresses == {'127.0.0.1'}, 'all ports are bound to localhost'
+    assert 'ports' not in read_services()['influxdb'], 'it has no login, so any web page could query it'
     version = tomllib.loads((ROOT / 'rust-toolchain.toml').read_text())['toolchain']['channel']
     assert '/rust:%s-' % version in (ROOT / 'Dockerfile').read_text(), 'the Dockerfile names Rust ' + version
 
