@@ -411,7 +411,7 @@ fn an_id_that_matches_nothing_and_could_be_a_matcher_gets_advice() {
     });
     for (words, code, is_advised) in [
         ("list alerts k8s.io/name=x", 0, true),
-        ("delete alerts k8s.io/name=x", 1, true),
+        ("delete alerts k8s.io/name=x", 3, true),
         ("list alerts -tag k8s.io/name=x", 0, false),
         ("list alerts -alert k8s.io/name=x", 0, false),
         ("list alerts cpu/web1", 0, false),
