@@ -107,7 +107,7 @@ impl Layout {
             (group.title(), group.alerts.iter().skip(1).collect())
         };
         let line = |alert: &&GroupedAlert| Link {
-            text: describe(alert, group.alerts[0].trouble()),
+            text: describe(alert, group),
             url: page.alert(&alert.event.body),
         };
         let rule = &body.data.task;
@@ -171,14 +171,19 @@ pub(crate) fn escape_markdown(text: &str) -> String {
     backslash(text, "\\`*_~[]()<>|@")
 }
 
-/// An alert in a list. Its level is named if it differs from that of the title.
-fn describe(alert: &GroupedAlert, title_level: Level) -> String {
+/// An alert in a list. Its level and the time of its text are named if they differ from those of the
+/// title.
+fn describe(alert: &GroupedAlert, group: &AlertGroup) -> String {
+    let first = &group.alerts[0];
+    let in_title = first.text_from.filter(|_| !group.has_own_message).map(utc);
+    let text_from = alert.text_from.filter(|time| Some(utc(*time)) != in_title);
+    let alert = GroupedAlert { text_from, ..alert.clone() };
     let level = alert.trouble();
     let text = fit(alert.text(), MAX_TEXT).replace('\n', " ") + &alert.notes_suffix();
     if alert.is_repaired() {
         return format!("Recovering: {text}");
     }
-    if level == title_level || mentions(&text, level.name()) {
+    if level == first.trouble() || mentions(&text, level.name()) {
         return text;
     }
     format!("{level}: {text}")
@@ -321,6 +326,16 @@ mod tests {
     fn sent(kind: &str, event: Event) -> String {
         let section = json!({"enabled": true, "default": true, "url": "http://r/", "channel-url": "http://r/", "to": ["a@b"]});
         sent_event(kind, json!({}), &section, event)
+    }
+
+    #[test]
+    fn a_list_does_not_repeat_the_time_that_its_title_has() {
+        let mut group = Arc::unwrap_or_clone(flood(3, "down").group.expect("a group"));
+        for (alert, second) in group.alerts.iter_mut().zip([0, 30, 60]) {
+            alert.text_from = Some(Time(second * 1_000_000_000));
+        }
+        let listed = [1, 2].map(|n| describe(&group.alerts[n], &group));
+        assert_eq!(listed, ["down", "down (as of Thu 00:01 UTC)"]);
     }
 
     #[test]
