@@ -160,6 +160,10 @@ fn the_id_of_an_alert_tells_why_someone_was_paged() {
     write("taken", 85);
     says("taken", "Firing: WARNING");
     member.send("POST", "/acknowledgements", &json!({"task": "taken"})).expect("acknowledged");
+    // The start of an incident is named only if it lies in an earlier second than the rise.
+    let second = || SystemTime::UNIX_EPOCH.elapsed().expect("after 1970").as_secs();
+    let acknowledged = second();
+    until("the next second begins", || (second() > acknowledged).then_some(()).ok_or("not yet"));
     write("taken", 99);
     until("the acknowledgement is deleted", || {
         let all = member.json("/acknowledgements")?;
