@@ -177,6 +177,10 @@ impl<T: Clone + Serialize + DeserializeOwned + Send + 'static> Runs<T> {
     }
 
     fn finish(&self, id: &str, info: T, result: RunResult) {
+        // Whoever sees that the run has ended can reuse its id at once.
+        let mut running = self.running.lock();
+        running.remove(id);
+
         // A run that was deleted in the meantime is not stored again.
         if let Some(run) = self.known.lock().get_mut(id) {
             *run = BackgroundRun::new(id, clock::now(), RunStatus::Finished, info);
@@ -189,7 +193,6 @@ impl<T: Clone + Serialize + DeserializeOwned + Send + 'static> Runs<T> {
                 tracing::error!(service = "replay", id, %error, "after a restart this will be shown as failed");
             }
         }
-        self.running.lock().remove(id);
         self.ended.notify_all();
     }
 
