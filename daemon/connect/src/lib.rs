@@ -14,8 +14,10 @@ mod tests;
 mod trust_all;
 mod trust_roots;
 
+use std::error::Error;
 use std::sync::Arc;
 use std::time::Duration;
+use std::{io, iter};
 
 use rustls::RootCertStore;
 use rustls::client::danger::ServerCertVerifier;
@@ -88,7 +90,7 @@ const TLS_ADVICE: [(&str, &str); 5] = [
 
 /// Formats an error and its causes on one line, outermost first. Skips a cause that the text
 /// already contains, and explains why a server's TLS settings or certificate are refused.
-pub fn causes(error: &(dyn std::error::Error + 'static)) -> String {
+pub fn causes(error: &(dyn Error + 'static)) -> String {
     let mut text = error.to_string();
     let mut next = error.source();
     while let Some(cause) = next {
@@ -103,6 +105,17 @@ pub fn causes(error: &(dyn std::error::Error + 'static)) -> String {
         Some((_, advice)) => format!("{text} ({advice})"),
         None => text,
     }
+}
+
+/// An error and its causes, outermost first, for downcasting. Unlike `source`, it does not skip the
+/// error that an `io::Error` wraps. TLS errors arrive that way.
+pub fn error_chain<'a>(
+    error: &'a (dyn Error + 'static),
+) -> impl Iterator<Item = &'a (dyn Error + 'static)> {
+    iter::successors(Some(error), |error| {
+        let wrapped = error.downcast_ref().and_then(io::Error::get_ref);
+        wrapped.map(|inner| inner as _).or_else(|| (*error).source())
+    })
 }
 
 /// Builds a client with a connection pool and an optional request timeout. The client does not

@@ -122,24 +122,42 @@ impl Caller {
 
     fn failure(&self, to: &str, error: reqwest::Error) -> Result<Answer, CallError> {
         let connecting = error.is_connect();
-        let timed_out = error.is_timeout();
+        // A reset by the peer is valid HTTP/2, and may come from a member that stops.
+        let is_other_protocol = connect::error_chain(&error)
+            .any(|cause| cause.downcast_ref().is_some_and(h2::Error::is_library));
         let certificate = host::access::tls::is_about_certificates(&error);
         if host::access::tls::is_no_tls(&error) {
             return Err(CallError::NotRpc("it does not speak TLS".to_owned()));
         }
         let text = connect::causes(&error.without_url());
-        // In TLS 1.3 the server verifies our certificate after our handshake has ended, and HTTP/2
-        // keeps only the text of that error.
-        if certificate || text.contains("received fatal alert") {
+        if certificate || is_tls_alert(&text) {
             self.rejections.note("certificate", &to, &text);
             return Ok(Err(Refusal::Unauthenticated));
         }
         Err(if connecting {
             CallError::Unreachable(text)
-        } else if !timed_out && (text.contains("http2") || text.contains("HTTP")) {
+        } else if is_other_protocol {
             CallError::NotRpc(text)
         } else {
             CallError::Lost(text)
         })
+    }
+}
+
+/// True if the peer has sent a TLS alert. In TLS 1.3 the server verifies our certificate after our
+/// handshake has ended, so the error passes through the crate `h2`, which keeps only its text.
+fn is_tls_alert(text: &str) -> bool {
+    text.contains("received fatal alert")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_alert_is_recognized_in_the_words_of_rustls() {
+        let alert = rustls::Error::AlertReceived(rustls::AlertDescription::UnknownCA);
+        assert!(is_tls_alert(&alert.to_string()));
+        assert!(!is_tls_alert(&rustls::Error::DecryptError.to_string()));
     }
 }

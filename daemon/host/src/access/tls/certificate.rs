@@ -10,6 +10,7 @@ use parking_lot::Mutex;
 use rustls::crypto::ring;
 use rustls::server::{ClientHello, ResolvesServerCert};
 use rustls::sign::CertifiedKey;
+use rustls::{CertificateError, OtherError};
 use rustls_pki_types::pem::PemObject as _;
 use rustls_pki_types::{CertificateDer, PrivateKeyDer};
 
@@ -86,7 +87,8 @@ fn pair(certificate: &Path, key: &Path) -> anyhow::Result<Arc<CertifiedKey>> {
     let pair = CertifiedKey::new(chain, private);
     match pair.keys_match() {
         // rustls can present a certificate of X.509 version 1, but not read it.
-        Err(error) if error.to_string().contains("UnsupportedCertVersion") => {}
+        Err(rustls::Error::InvalidCertificate(CertificateError::Other(OtherError(error))))
+            if matches!(error.downcast_ref(), Some(webpki::Error::UnsupportedCertVersion)) => {}
         result => result.with_context(both)?,
     }
     Ok(Arc::new(pair))
@@ -137,6 +139,23 @@ mod tests {
         shown(&new.0);
         std::fs::remove_file(&key).expect("removed");
         shown(&new.0);
+    }
+
+    #[test]
+    fn a_certificate_of_version_1_is_accepted() {
+        let made = rcgen::generate_simple_self_signed(["a".to_owned()]).expect("a certificate");
+        let mut der = made.cert.der().to_vec();
+        let version_3 = [0xa0, 3, 2, 1, 2];
+        let at = der.windows(5).position(|bytes| bytes == version_3).expect("a version");
+        der[at + 4] = 0;
+        let body = base64::Engine::encode(&base64::prelude::BASE64_STANDARD, der);
+        let pem = format!("-----BEGIN CERTIFICATE-----\n{body}\n-----END CERTIFICATE-----\n");
+        let dir = tempfile::tempdir().expect("a directory");
+        let certificate = dir.path().join("tls.crt");
+        let key = dir.path().join("tls.key");
+        std::fs::write(&certificate, pem).expect("written");
+        std::fs::write(&key, made.signing_key.serialize_pem()).expect("written");
+        pair(&certificate, &key).expect("a pair");
     }
 
     #[test]
