@@ -14,10 +14,26 @@ use replay::{Backtest, Tally};
 pub use self::reads::Reads;
 use self::stored_points::Past;
 
+/// The reason why a run has ended early.
+#[derive(Debug, thiserror::Error)]
+pub enum Error {
+    #[error(transparent)]
+    InfluxDb(#[from] influx::Error),
+    /// The error of a task or of the caller, only to be shown.
+    #[error("{0}")]
+    Other(String),
+}
+
+impl From<String> for Error {
+    fn from(text: String) -> Self {
+        Self::Other(text)
+    }
+}
+
 /// Sends the queries for past data.
 pub trait InfluxDb {
     /// Sends a statement that only reads.
-    fn start(&self, query: Query, chunked: bool) -> impl Future<Output = Result<Parts, String>>;
+    fn start(&self, query: Query, chunked: bool) -> impl Future<Output = Result<Parts, Error>>;
 
     /// The `[[influxdb]]` that has the points of a database and retention policy. It is empty for
     /// the default one.
@@ -35,7 +51,7 @@ pub async fn run(
     mut backtests: Vec<Backtest>,
     range: (Time, Time),
     mut watch: impl FnMut(Time, &[Backtest]) -> Result<(), String>,
-) -> Result<Vec<Tally>, String> {
+) -> Result<Vec<Tally>, Error> {
     let (from, to) = range;
     let mut past = Past::open(influx, reads, from, to).await?;
     let mut next = past.next().await?;
@@ -74,9 +90,9 @@ pub fn caveats(plan: &Plan, dbrps: &[(Str, Str)], tally: &Tally) -> Vec<String> 
     caveats
 }
 
-async fn answer(influx: &impl InfluxDb, query: Query) -> Result<Answer, String> {
+async fn answer(influx: &impl InfluxDb, query: Query) -> Result<Answer, Error> {
     query.check_read_only()?;
     let mut parts = influx.start(query, false).await?;
-    let whole = parts.next().await.map_err(|error| error.to_string())?;
+    let whole = parts.next().await?;
     Ok(Answer::Series(whole.map(|(SeriesList(series), _)| series).unwrap_or_default()))
 }

@@ -8,8 +8,8 @@ use influx::{Parts, ident};
 use model::{Fields, Hashes, Point, Str, Tags, Time, Value};
 use serde_json::Value as Json;
 
-use crate::InfluxDb;
 use crate::reads::{Reads, condition};
+use crate::{Error, InfluxDb};
 
 pub(crate) struct Past {
     sources: Vec<Source>,
@@ -33,7 +33,7 @@ impl Past {
         reads: &Reads,
         from: Time,
         to: Time,
-    ) -> Result<Self, String> {
+    ) -> Result<Self, Error> {
         let query =
             |dbrp: &(Str, Str), statement| Query { influxdb: influx.name_for(dbrp), statement };
         let mut named = Reads::default();
@@ -82,7 +82,7 @@ impl Past {
     }
 
     /// The earliest remaining point of any measurement.
-    pub(crate) async fn next(&mut self) -> Result<Option<Arc<Point>>, String> {
+    pub(crate) async fn next(&mut self) -> Result<Option<Arc<Point>>, Error> {
         let mut first: Option<(Time, usize)> = None;
         for (at, source) in self.sources.iter_mut().enumerate() {
             if let Some(time) = source.time().await?
@@ -97,9 +97,9 @@ impl Past {
 
 impl Source {
     /// The time of its next point.
-    async fn time(&mut self) -> Result<Option<Time>, String> {
+    async fn time(&mut self) -> Result<Option<Time>, Error> {
         while self.next.is_empty() {
-            let part = self.parts.next::<Vec<influx::Series>>().await.map_err(|e| e.to_string())?;
+            let part = self.parts.next::<Vec<influx::Series>>().await?;
             let Some((tables, _room)) = part else { return Ok(None) };
             for table in tables {
                 let name = Str::from(table.name);
@@ -153,9 +153,9 @@ impl Source {
     }
 }
 
-async fn rows(influx: &impl InfluxDb, query: Query) -> Result<Vec<Vec<Json>>, String> {
+async fn rows(influx: &impl InfluxDb, query: Query) -> Result<Vec<Vec<Json>>, Error> {
     let mut parts = influx.start(query, false).await?;
-    let whole = parts.next::<Vec<influx::Series>>().await.map_err(|error| error.to_string())?;
+    let whole = parts.next::<Vec<influx::Series>>().await?;
     Ok(whole.into_iter().flat_map(|(all, _)| all).flat_map(|series| series.values).collect())
 }
 

@@ -6,12 +6,14 @@ use std::io::Write as _;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use connect::response::{LARGEST, Lines, MemoryReservation, ReadError, head, read};
-use connect::{Guard, Tls, TlsError, causes, http_client_builder};
+use connect::response::{LARGEST, Lines, MemoryReservation, head, read};
+use connect::{Guard, Tls, TlsError, http_client_builder};
 use reqwest::{RequestBuilder, Response};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
+
+use crate::error::Error;
 
 /// Memory limit for the response to a statement other than `SELECT`, in bytes.
 const STATEMENT_MEMORY: usize = 64 << 20;
@@ -67,69 +69,6 @@ pub enum Login {
 impl std::fmt::Debug for Login {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str("[REDACTED]")
-    }
-}
-
-#[derive(Debug, thiserror::Error)]
-pub enum Error {
-    #[error(transparent)]
-    Tls(#[from] TlsError),
-    #[error("must specify at least one InfluxDB URL")]
-    NoUrl,
-    /// The connection failed or was interrupted.
-    #[error("failed to reach InfluxDB at {url}: {text}")]
-    Unreachable {
-        /// Without credentials.
-        url: String,
-        /// The chain of causes.
-        text: String,
-    },
-    #[error("InfluxDB returned {status}: {text}")]
-    Refused {
-        /// 200 if the error was inside a query result.
-        status: u16,
-        text: String,
-    },
-    /// The response is too large, or not in the format of InfluxDB 1.x.
-    #[error("failed to read the response from InfluxDB: {0}")]
-    Malformed(String),
-}
-
-impl From<ReadError> for Error {
-    fn from(error: ReadError) -> Self {
-        Self::Malformed(causes(&error))
-    }
-}
-
-impl Error {
-    /// True if a retry may succeed: the server is down or overloaded, or it rejects credentials
-    /// that an admin can still fix.
-    pub fn is_transient(&self) -> bool {
-        match self {
-            Self::Unreachable { .. } => true,
-            Self::Refused { status: 401 | 403 | 408 | 429, .. } => true,
-            // Some versions return 500 for a retention policy that does not exist.
-            Self::Refused { status, text } => *status >= 500 && !text.contains("not found"),
-            Self::Tls(_) | Self::NoUrl | Self::Malformed(_) => false,
-        }
-    }
-
-    /// True if the server did not respond. 502 to 504 come from a proxy.
-    pub fn is_outage(&self) -> bool {
-        matches!(self, Self::Unreachable { .. } | Self::Refused { status: 502..=504, .. })
-    }
-
-    /// True if InfluxDB did not answer in time.
-    pub fn is_timeout(&self) -> bool {
-        matches!(self, Self::Unreachable { text, .. } if text.contains("timed out"))
-    }
-
-    /// For a partial write, the number of points that InfluxDB dropped.
-    pub fn dropped(&self) -> Option<u64> {
-        let Self::Refused { text, .. } = self else { return None };
-        let (_, reason) = text.split_once("partial write:")?;
-        let (_, count) = reason.rsplit_once(" dropped=")?;
-        count.split_whitespace().next()?.parse().ok()
     }
 }
 
@@ -319,8 +258,8 @@ impl Client {
 
     /// Any status other than 2xx is an error.
     async fn send_to(&self, url: &str, request: RequestBuilder) -> Result<Response, Error> {
-        let unreachable = |text| Error::Unreachable { url: without_login(url), text };
-        self.settings.guard.check_url(url).await.map_err(unreachable)?;
+        let blocked = |why| Error::Blocked { url: without_login(url), why };
+        self.settings.guard.check_url(url).await.map_err(blocked)?;
         let request = match &self.settings.login {
             Login::Open => request,
             Login::Basic { user, password } => request.basic_auth(user, Some(password)),
@@ -328,7 +267,10 @@ impl Client {
         };
         let (client, request) = request.build_split();
         let sent = async { connect::send(&client, request?).await };
-        let response = sent.await.map_err(|e| unreachable(causes(&e.without_url())))?;
+        let response = sent.await.map_err(|error| Error::Unreachable {
+            url: without_login(url),
+            source: error.without_url(),
+        })?;
         if response.status().is_success() { Ok(response) } else { Err(refused(response).await) }
     }
 }
@@ -371,18 +313,17 @@ fn first_result<S: DeserializeOwned + Default>(body: &[u8]) -> Result<S, Error> 
 
 fn read_results<S: DeserializeOwned>(body: &[u8]) -> Result<Vec<S>, Error> {
     // Validating the whole body once is faster than validating each string.
-    let text = std::str::from_utf8(body).map_err(|e| Error::Malformed(e.to_string()))?;
-    let response: QueryResponse<S> =
-        serde_json::from_str(text).map_err(|e| Error::Malformed(e.to_string()))?;
+    let text = std::str::from_utf8(body)?;
+    let response: QueryResponse<S> = serde_json::from_str(text)?;
     let mut all = Vec::new();
     for result in response.results {
         if let Some(text) = result.error {
-            return Err(Error::Refused { status: 200, text });
+            return Err(Error::refused(200, text));
         }
         all.extend(result.series);
     }
     match response.error {
-        Some(text) => Err(Error::Refused { status: 200, text }),
+        Some(text) => Err(Error::refused(200, text)),
         None => Ok(all),
     }
 }
@@ -404,7 +345,7 @@ async fn refused(mut response: Response) -> Error {
     // InfluxDB 2 uses `message`.
     let text = json["error"].as_str().or(json["message"].as_str());
     let text = text.unwrap_or(String::from_utf8_lossy(&body).trim()).to_owned();
-    Error::Refused { status, text }
+    Error::refused(status, text)
 }
 
 #[cfg(test)]
@@ -415,24 +356,6 @@ mod tests {
     fn an_address_is_shown_without_its_login() {
         assert_eq!(without_login("http://u:p@host:8086"), "http://host:8086");
         assert_eq!(without_login("http://host:8086"), "http://host:8086");
-    }
-
-    #[test]
-    fn a_partial_write_says_how_many_points_were_dropped() {
-        for (text, dropped) in [
-            (
-                "partial write: field type conflict: input field \"v\" on measurement \"m\" is type float, already exists as type integer dropped=1",
-                Some(1),
-            ),
-            ("partial write: points beyond retention policy dropped=20", Some(20)),
-            // InfluxDB 1.12 and 2.
-            ("partial write: conflict dropped=2 for database: d for retention policy: r", Some(2)),
-            ("failure writing points to database: partial write: conflict dropped=3", Some(3)),
-            ("database not found: \"dropped=3\"", None),
-        ] {
-            let error = Error::Refused { status: 400, text: text.to_owned() };
-            assert_eq!((error.dropped(), error.is_transient()), (dropped, false), "{text}");
-        }
     }
 
     /// serde_json is not exact without its feature `float_roundtrip`.

@@ -6,9 +6,11 @@
 //! The daemon and the operator both use it.
 
 mod client;
+mod error;
 mod quote;
 pub mod subscription_plan;
 
-pub use client::{Client, Destination, Error, Login, Parts, Series, Settings, Version};
+pub use client::{Client, Destination, Login, Parts, Series, Settings, Version};
+pub use error::{Error, Refusal};
 pub use quote::{ident, literal};
 pub use reqwest::Url;

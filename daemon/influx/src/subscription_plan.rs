@@ -10,7 +10,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use reqwest::Url;
 use serde_json::Value;
 
-use crate::client::{Client, Error, Series};
+use crate::client::{Client, Series};
+use crate::error::{Error, Refusal};
 use crate::quote::{ident, literal};
 
 /// The user name in front of a token: `http://~subscriber:TOKEN@host:port`.
@@ -232,7 +233,7 @@ pub async fn observe(client: &Client) -> Result<(BTreeSet<Source>, Vec<Subscript
                 sources.extend(policies.into_iter().map(source));
             }
             // The database was dropped in the meantime.
-            Err(Error::Refused { text, .. }) if text.contains("database not found") => {}
+            Err(Error::Refused { reason: Refusal::DatabaseNotFound, .. }) => {}
             Err(e) => return Err(e),
         }
     }

@@ -191,7 +191,7 @@ impl Job {
         let mut run = pin!(backtest::run(self, reads, backtests, self.range, watch));
         loop {
             if let Ok(tallies) = timeout(CHECK_INTERVAL, &mut run).await {
-                return tallies;
+                return tallies.map_err(|error| error.to_string());
             }
             self.check_is_wanted()?;
             self.allowance.check_time()?;
@@ -210,11 +210,12 @@ impl Job {
 }
 
 impl backtest::InfluxDb for Job {
-    async fn start(&self, query: Query, chunked: bool) -> Result<Parts, String> {
+    async fn start(&self, query: Query, chunked: bool) -> Result<Parts, backtest::Error> {
         if chunked {
             self.allowance.add_reader()?;
         }
-        let response = relay(self.runner.influxdbs(), query, chunked).await?;
+        let response = relay(self.runner.influxdbs(), query, chunked).await;
+        let response = response.map_err(|error| error.to_string())?;
         Ok(Parts::from(response).within(self.allowance.half()))
     }
 

@@ -75,7 +75,7 @@ impl Recordings {
             return Ok(file.finish()?);
         }
         let mut sorter = Sorter::new(path);
-        let add = |series: Series| {
+        let add = |series: Series| -> RunResult {
             control.check()?;
             for BatchPoint { tags, fields, time } in series.points {
                 let database = database.clone();
@@ -89,7 +89,7 @@ impl Recordings {
                     time,
                     hashes: Hashes::default(),
                 };
-                sorter.add(point).map_err(|error| error.to_string())?;
+                sorter.add(point)?;
             }
             Ok(())
         };

@@ -238,18 +238,24 @@ mod tests {
         assert!(claim(("ops", "b")), "the task of the other alert may be gone");
     }
 
-    #[test]
-    fn a_member_does_not_take_its_own_slowness_for_an_outage() {
-        for (is_slow, text, is_outage) in [
-            (false, "operation timed out", true),
-            (true, "operation timed out", false),
-            (true, "connection refused", true),
+    #[tokio::test]
+    async fn a_member_does_not_take_its_own_slowness_for_an_outage() {
+        let listener = std::net::TcpListener::bind("127.0.0.1:0").expect("a free port");
+        let silent = format!("http://{}", listener.local_addr().expect("bound"));
+        let closed = "http://127.0.0.1:1";
+        let short = Some(Duration::from_millis(50));
+        for (is_slow, url, timeout, is_outage) in [
+            (false, &*silent, short, true),
+            (true, &*silent, short, false),
+            (true, closed, None, true),
         ] {
+            let settings =
+                influx::Settings { urls: vec![url.to_owned()], timeout, ..<_>::default() };
+            let client = influx::Client::new(settings).expect("a client");
             let influxdbs = InfluxDbs::default();
             influxdbs.set_member_slow(is_slow);
-            let error = Error::Unreachable { url: String::new(), text: text.to_owned() };
-            influxdbs.note_answer::<()>(&"a".into(), &Err(error));
-            assert_eq!(influxdbs.outage(Time(0)).is_some(), is_outage, "{is_slow}, {text}");
+            influxdbs.note_answer(&"a".into(), &client.query("", "SHOW DATABASES").await);
+            assert_eq!(influxdbs.outage(Time(0)).is_some(), is_outage, "{is_slow}, {url}");
         }
     }
 

@@ -20,30 +20,43 @@ const PART_LIMIT: Duration = Duration::from_mins(5);
 /// The statements besides `SELECT` that [`relay`] takes.
 const LISTINGS: [&str; 3] = ["SHOW MEASUREMENTS ", "SHOW TAG KEYS ", "SHOW FIELD KEYS "];
 
+/// The reason why a query has no result.
+#[derive(Debug, thiserror::Error)]
+pub enum QueryError {
+    /// The statement was not sent, because it might write.
+    #[error("{0}")]
+    NotReadOnly(String),
+    #[error("there is no [[influxdb]] {0:?}")]
+    NotConfigured(Str),
+    #[error("the response from InfluxDB stalled for {PART_LIMIT:?}")]
+    Stalled,
+    #[error(transparent)]
+    InfluxDb(#[from] influx::Error),
+}
+
 /// Runs a query. Keep the reservation for as long as the series are in use.
 pub async fn query(
     influxdbs: &InfluxDbs,
     query: Query,
-) -> Result<(Vec<Series>, MemoryReservation), String> {
+) -> Result<(Vec<Series>, MemoryReservation), QueryError> {
     let (name, client, _permit) = admit(influxdbs, &query).await?;
     let answer = client.select(&query.statement).await;
     influxdbs.note_answer(&name, &answer);
-    let (SeriesList(series), reservation) = answer.map_err(|e| e.to_string())?;
+    let (SeriesList(series), reservation) = answer?;
     Ok((series, reservation))
 }
 
 /// Runs a query whose result may not fit in memory, passing the series to `take` chunk by chunk.
-pub async fn query_in_parts(
+pub async fn query_in_parts<E: From<QueryError>>(
     influxdbs: &InfluxDbs,
     query: Query,
-    mut take: impl FnMut(Series) -> Result<(), String>,
-) -> Result<(), String> {
+    mut take: impl FnMut(Series) -> Result<(), E>,
+) -> Result<(), E> {
     let (_, client, _permit) = admit(influxdbs, &query).await?;
-    let mut answer = client.select_in_parts(&query.statement).await.map_err(|e| e.to_string())?;
+    let mut answer = client.select_in_parts(&query.statement).await.map_err(QueryError::from)?;
     loop {
-        let late = |_| format!("the response from InfluxDB stalled for {PART_LIMIT:?}");
-        let part = tokio::time::timeout(PART_LIMIT, answer.next()).await.map_err(late)?;
-        let part = part.map_err(|e| e.to_string())?;
+        let part = tokio::time::timeout(PART_LIMIT, answer.next()).await;
+        let part = part.map_err(|_| QueryError::Stalled)?.map_err(QueryError::from)?;
         let Some((SeriesList(series), _reservation)) = part else { return Ok(()) };
         series.into_iter().try_for_each(&mut take)?;
     }
@@ -55,13 +68,13 @@ pub async fn relay(
     influxdbs: &InfluxDbs,
     query: Query,
     chunked: bool,
-) -> Result<reqwest::Response, String> {
+) -> Result<reqwest::Response, QueryError> {
     // The rest of a listing must pass the same check as the rest of a SELECT.
     let rest = LISTINGS.iter().find_map(|start| query.statement.strip_prefix(start));
     let statement = rest.map_or_else(|| query.statement.clone(), |rest| format!("SELECT {rest}"));
     let checked = Query { influxdb: query.influxdb.clone(), statement };
     let (_, client, _permit) = admit(influxdbs, &checked).await?;
-    client.start_select(&query.statement, chunked).await.map_err(|error| error.to_string())
+    Ok(client.start_select(&query.statement, chunked).await?)
 }
 
 /// Checks that the statement only reads, looks up its InfluxDB and waits until that may be queried.
@@ -69,13 +82,12 @@ pub async fn relay(
 async fn admit(
     influxdbs: &InfluxDbs,
     query: &Query,
-) -> Result<(Str, Arc<Client>, OwnedSemaphorePermit), String> {
-    query.check_read_only()?;
+) -> Result<(Str, Arc<Client>, OwnedSemaphorePermit), QueryError> {
+    query.check_read_only().map_err(QueryError::NotReadOnly)?;
     let name = &*query.influxdb;
     let clients = influxdbs.now();
-    let (name, client) =
-        clients.get(name).ok_or_else(|| format!("there is no [[influxdb]] {name:?}"))?;
-    let permit = influxdbs.queries_of(name).acquire_owned().await.map_err(|e| e.to_string())?;
+    let (name, client) = clients.get(name).ok_or_else(|| QueryError::NotConfigured(name.into()))?;
+    let permit = influxdbs.queries_of(name).acquire_owned().await.expect("it is never closed");
     Ok((name.clone(), client.clone(), permit))
 }
 
@@ -95,7 +107,7 @@ mod tests {
         let request = Query { influxdb: "".into(), statement };
         let whole = query(&influxdbs, request.clone()).await.map(drop);
         for result in [whole, query_in_parts(&influxdbs, request, |_| Ok(())).await] {
-            assert!(result.is_err_and(|error| error.starts_with("invalid query")));
+            assert!(matches!(result, Err(QueryError::NotReadOnly(_))));
         }
     }
 

@@ -13,7 +13,7 @@ use std::time::Duration;
 use engine::{Destination, Write};
 use host::system::clock;
 use host::system::memory::Share;
-use influx::{Client, Error, ident};
+use influx::{Client, Error, Refusal, ident};
 use model::Str;
 use parking_lot::{Mutex, MutexGuard};
 use tokio::runtime::Handle;
@@ -210,8 +210,7 @@ impl Writer {
     async fn attempt(&self, influxdb: &str, items: &[Item]) -> Result<(), Failure> {
         let clients = self.influxdbs.now();
         let Some((_, client)) = clients.get(influxdb) else {
-            let why = format!("[[influxdb]] {influxdb:?} is no longer configured");
-            return Err(Failure { why, is_transient: true, dropped: None });
+            return Err(Failure::NotConfigured(influxdb.into()));
         };
         let mut lines = String::new();
         let mut to = None;
@@ -231,12 +230,7 @@ impl Writer {
             consistency: &to.consistency,
             precision: &to.precision,
         };
-        let written = client.write(&to, lines.as_bytes()).await;
-        written.map_err(|e| Failure {
-            why: e.to_string(),
-            is_transient: e.is_transient(),
-            dropped: e.dropped(),
-        })
+        client.write(&to, lines.as_bytes()).await.map_err(Failure::Write)
     }
 
     /// Records the result of a request. Returns true if its points were queued for a retry.
@@ -245,7 +239,10 @@ impl Writer {
         let Queues { queues, bytes } = &mut *state;
         let Some(queue) = queues.get_mut(database) else { return false };
         let Database { influxdb, name } = database;
-        if let Err(Failure { why, is_transient: true, .. }) = result {
+        if let Err(failure) = &result
+            && failure.is_transient()
+        {
+            let why = failure.to_string();
             if queue.status.trouble.as_ref() != Some(&why) {
                 tracing::warn!(
                     service = "influxdb", cluster = %influxdb, database = %name, error = %why,
@@ -274,21 +271,21 @@ impl Writer {
         // the request.
         let mut dropped = match &result {
             Ok(()) => 0,
-            Err(failure) => failure.dropped.unwrap_or(u64::MAX),
+            Err(failure) => failure.dropped().unwrap_or(u64::MAX),
         };
         for item in items {
             *bytes -= item.bytes();
             if let Item::Lines { write, .. } = &item {
                 match &result {
                     Err(failure) if dropped >= write.points => {
-                        write.counters.note_refused(&failure.why, clock::now());
+                        write.counters.note_refused(&failure.to_string(), clock::now());
                     }
                     _ => write.counters.note_accepted(),
                 }
             }
             match &result {
                 Err(failure) if dropped > 0 => {
-                    dropped -= queue.lose(database, &item, dropped, &failure.why);
+                    dropped -= queue.lose(database, &item, dropped, &failure.to_string());
                 }
                 _ => queue.note_written(&item),
             }
@@ -325,11 +322,32 @@ impl Writer {
 }
 
 /// A failed request.
-struct Failure {
-    why: String,
-    is_transient: bool,
+#[derive(Debug, thiserror::Error)]
+enum Failure {
+    #[error("[[influxdb]] {0:?} is no longer configured")]
+    NotConfigured(String),
+    #[error(transparent)]
+    Create(Error),
+    #[error(transparent)]
+    Write(Error),
+}
+
+impl Failure {
+    fn is_transient(&self) -> bool {
+        match self {
+            Self::NotConfigured(_) => true,
+            // A user who may write is not necessarily allowed to create.
+            Self::Create(error) => {
+                matches!(error, Error::Blocked { .. } | Error::Unreachable { .. })
+            }
+            Self::Write(error) => error.is_transient(),
+        }
+    }
+
     /// The number of rejected points, if only some were rejected.
-    dropped: Option<u64>,
+    fn dropped(&self) -> Option<u64> {
+        if let Self::Write(error) = self { error.dropped() } else { None }
+    }
 }
 
 impl Queue {
@@ -375,8 +393,7 @@ impl Queue {
 }
 
 /// Creates the database with the retention policy as its default, or only the policy if the
-/// database exists. A rejection is not retried: a user who may write is not necessarily allowed to
-/// create.
+/// database exists.
 async fn create(client: &Client, to: &Destination) -> Result<(), Failure> {
     let database = ident(&to.database);
     let policy = ident(&to.retention_policy);
@@ -384,17 +401,12 @@ async fn create(client: &Client, to: &Destination) -> Result<(), Failure> {
         if to.retention_policy.is_empty() { String::new() } else { format!(" WITH NAME {policy}") };
     let statement = format!("CREATE DATABASE {database}{named}");
     let mut created = client.query("", &statement).await;
-    if let Err(Error::Refused { text, .. }) = &created
-        && text.contains("conflict")
-    {
+    if let Err(Error::Refused { reason: Refusal::RetentionPolicyConflict, .. }) = &created {
         let statement =
             format!("CREATE RETENTION POLICY {policy} ON {database} DURATION INF REPLICATION 1");
         created = client.query("", &statement).await;
     }
-    created.map(drop).map_err(|error| {
-        let is_transient = matches!(error, Error::Unreachable { .. });
-        Failure { why: error.to_string(), is_transient, dropped: None }
-    })
+    created.map(drop).map_err(Failure::Create)
 }
 
 #[cfg(test)]

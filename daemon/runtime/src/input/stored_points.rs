@@ -227,7 +227,7 @@ async fn within<T>(
 ) -> Result<Option<T>, String> {
     let late = |_| format!("InfluxDB did not respond within {limit:?}");
     match timeout(limit, request).await.map_err(late)? {
-        Err(Error::Refused { status: 200, text }) if text.contains("not found") => Ok(None),
+        Err(Error::Refused { status: 200, reason, .. }) if reason.is_not_found() => Ok(None),
         result => result.map(Some).map_err(|error| error.to_string()),
     }
 }

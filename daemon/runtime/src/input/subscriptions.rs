@@ -28,7 +28,7 @@ use influx::subscription_plan::{
     DesiredSubscriptions, DropReason, Source, Subscription, SubscriptionChange, drop_statement,
     observe, plan, writer_stats,
 };
-use influx::{Client, Error, Version};
+use influx::{Client, Error, Refusal, Version};
 use member::{Member, Readiness};
 use model::{ClusterId, MemberId, Str};
 use parking_lot::{Mutex, MutexGuard, RwLock};
@@ -483,9 +483,9 @@ impl SubscriptionSync {
         let statement = desired.create_statement(source, Some(token.expose()));
         self.change(&statement).await.map_err(|error| match error {
             // InfluxDB quotes a rejected destination, including its token.
-            Error::Refused { status, text } => {
+            Error::Refused { status, reason, text } => {
                 let text = text.replace(token.expose(), &token.to_string());
-                Error::Refused { status, text }.into()
+                Error::Refused { status, reason, text }.into()
             }
             error => error.into(),
         })
@@ -494,8 +494,8 @@ impl SubscriptionSync {
     async fn change(&self, statement: &str) -> Result<(), Error> {
         match self.client.query("", statement).await {
             // Another pass was faster.
-            Err(Error::Refused { text, .. })
-                if text.contains("already exists") || text.contains("not found") =>
+            Err(Error::Refused { reason, .. })
+                if reason == Refusal::AlreadyExists || reason.is_not_found() =>
             {
                 Ok(())
             }

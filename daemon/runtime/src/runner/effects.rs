@@ -93,7 +93,7 @@ impl TaskHost {
             NodeRequest::HttpPost(request) => post(&self.services, *request).await,
             NodeRequest::Query(request) => match query(&self.influxdbs, *request).await {
                 Ok((series, reservation)) => return (Answer::Series(series), reservation),
-                Err(why) => Err(why),
+                Err(error) => Err(error.to_string()),
             },
             // Only the member that writes the task's points sets replica counts.
             NodeRequest::Scale(scale)

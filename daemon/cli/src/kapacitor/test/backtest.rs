@@ -38,9 +38,13 @@ pub(super) async fn run(call: &Call, name: &str) -> CommandResult {
     let scripts = plan(call, name).await?;
     let handlers = handlers(call, Origin::of(name)).await?;
     let rules: Vec<_> = scripts.iter().map(|(_, script)| (script, &handlers[..])).collect();
-    let tallies = influx.backtest(&rules, range).await.map_err(|why| {
-        let is_guess = why.contains("not found") && call.value("dbrp").is_none();
-        why + if is_guess { "; name the database to read with -dbrp DB.RP" } else { "" }
+    let tallies = influx.backtest(&rules, range).await.map_err(|error| match error {
+        backtest::Error::InfluxDb(influx::Error::Refused { reason, .. })
+            if reason.is_not_found() && call.value("dbrp").is_none() =>
+        {
+            format!("{error}; name the database to read with -dbrp DB.RP")
+        }
+        _ => error.to_string(),
     })?;
     let (title, script) = &scripts[0];
     let tally = &tallies[0];

@@ -51,7 +51,8 @@ async fn compare(
     let rules = scripts.iter().zip(handlers);
     let rules: Vec<_> =
         rules.filter_map(|(script, specs)| Some((script.as_ref()?, &specs[..]))).collect();
-    let mut tallies = influx.backtest(&rules, range).await?.into_iter();
+    let tallies = influx.backtest(&rules, range).await;
+    let mut tallies = tallies.map_err(|error| error.to_string())?.into_iter();
     let [old, new] = scripts
         .each_ref()
         .map(|script| script.as_ref().and_then(|_| tallies.next()).unwrap_or_default());

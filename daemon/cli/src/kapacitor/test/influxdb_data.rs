@@ -27,7 +27,7 @@ impl InfluxDb {
         &self,
         rules: &[(&Script, &[HandlerSpec])],
         (from, to): (Time, Time),
-    ) -> Result<Vec<Tally>, String> {
+    ) -> Result<Vec<Tally>, backtest::Error> {
         let mut backtests = Vec::new();
         for (script, handlers) in rules {
             let (player, receivers) = script.start(handlers, Arc::new(NoSideloads), from)?;
@@ -47,13 +47,10 @@ impl InfluxDb {
 }
 
 impl backtest::InfluxDb for InfluxDb {
-    async fn start(&self, query: Query, chunked: bool) -> Result<Parts, String> {
+    async fn start(&self, query: Query, chunked: bool) -> Result<Parts, backtest::Error> {
         let statement = &*query.statement;
         match self {
-            Self::Direct(influx) => {
-                let response = influx.start_select(statement, chunked).await;
-                Ok(response.map_err(|error| error.to_string())?.into())
-            }
+            Self::Direct(influx) => Ok(influx.start_select(statement, chunked).await?.into()),
             Self::OfMember(member) => {
                 let chunked = chunked.to_string();
                 let query =

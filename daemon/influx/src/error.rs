@@ -1,0 +1,187 @@
+//! The errors of the client. InfluxDB itself reports only texts, and [`Refusal::parse`] is the one
+//! place that reads them.
+
+use std::str::Utf8Error;
+
+use connect::response::ReadError;
+use connect::{TlsError, causes};
+
+/// A failed request, or invalid settings. URLs have no credentials.
+#[derive(Debug, thiserror::Error)]
+pub enum Error {
+    #[error(transparent)]
+    Tls(#[from] TlsError),
+    #[error("must specify at least one InfluxDB URL")]
+    NoUrl,
+    /// The guard does not allow a connection.
+    #[error("failed to reach InfluxDB at {url}: {why}")]
+    Blocked { url: String, why: String },
+    /// The connection failed, or ended before the response began.
+    #[error("failed to reach InfluxDB at {url}: {}", causes(source))]
+    Unreachable { url: String, source: reqwest::Error },
+    #[error("InfluxDB returned {status}: {text}")]
+    Refused {
+        /// 200 if the error was inside a query result.
+        status: u16,
+        reason: Refusal,
+        /// The words of InfluxDB, only to be shown.
+        text: String,
+    },
+    /// The response is too large, too slow, or cut off.
+    #[error("failed to read the response from InfluxDB: {}", causes(.0))]
+    Read(#[from] ReadError),
+    #[error("failed to read the response from InfluxDB: {0}")]
+    NotUtf8(#[from] Utf8Error),
+    /// The response is not in the format of InfluxDB 1.x.
+    #[error("failed to read the response from InfluxDB: {0}")]
+    Malformed(#[from] serde_json::Error),
+}
+
+impl Error {
+    pub(crate) fn refused(status: u16, text: String) -> Self {
+        Self::Refused { status, reason: Refusal::parse(&text), text }
+    }
+
+    /// True if a retry may succeed: the server is down or overloaded, or it rejects credentials
+    /// that an admin can still fix.
+    pub fn is_transient(&self) -> bool {
+        match self {
+            Self::Blocked { .. } | Self::Unreachable { .. } => true,
+            Self::Refused { status: 401 | 403 | 408 | 429, .. } => true,
+            // Some versions return 500 for a retention policy that does not exist.
+            Self::Refused { status, reason, .. } => *status >= 500 && !reason.is_not_found(),
+            Self::Tls(_) | Self::NoUrl => false,
+            Self::Read(_) | Self::NotUtf8(_) | Self::Malformed(_) => false,
+        }
+    }
+
+    /// True if the server did not respond. 502 to 504 come from a proxy.
+    pub fn is_outage(&self) -> bool {
+        matches!(
+            self,
+            Self::Blocked { .. }
+                | Self::Unreachable { .. }
+                | Self::Refused { status: 502..=504, .. }
+        )
+    }
+
+    /// True if InfluxDB did not answer in time.
+    pub fn is_timeout(&self) -> bool {
+        matches!(self, Self::Unreachable { source, .. } if source.is_timeout())
+    }
+
+    /// For a partial write, the number of points that InfluxDB dropped.
+    pub fn dropped(&self) -> Option<u64> {
+        match self {
+            Self::Refused { reason: Refusal::PartialWrite { dropped }, .. } => *dropped,
+            _ => None,
+        }
+    }
+}
+
+/// The reason why InfluxDB refused a statement or a write.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Refusal {
+    DatabaseNotFound,
+    RetentionPolicyNotFound,
+    /// Something else does not exist, such as a subscription or a bucket.
+    OtherNotFound,
+    AlreadyExists,
+    /// The database exists, with another default retention policy.
+    RetentionPolicyConflict,
+    /// A field has another type already, and nothing was written.
+    FieldTypeConflict,
+    /// The valid points were written. Old versions do not count the others.
+    PartialWrite {
+        dropped: Option<u64>,
+    },
+    /// A statement or a line cannot be parsed.
+    Syntax,
+    Other,
+}
+
+impl Refusal {
+    /// True if the request names something that does not exist.
+    pub fn is_not_found(self) -> bool {
+        matches!(self, Self::DatabaseNotFound | Self::RetentionPolicyNotFound | Self::OtherNotFound)
+    }
+
+    /// The phrase that comes first decides, because the rest may quote names and points.
+    fn parse(text: &str) -> Self {
+        let phrases = [
+            ("database not found", Self::DatabaseNotFound),
+            ("retention policy not found", Self::RetentionPolicyNotFound),
+            ("not found", Self::OtherNotFound),
+            ("already exists", Self::AlreadyExists),
+            ("retention policy conflicts", Self::RetentionPolicyConflict),
+            ("field type conflict", Self::FieldTypeConflict),
+            ("partial write:", Self::PartialWrite { dropped: parse_dropped(text) }),
+            ("unable to parse", Self::Syntax),
+            ("error parsing query", Self::Syntax),
+        ];
+        let found =
+            phrases.into_iter().filter_map(|(phrase, reason)| Some((text.find(phrase)?, reason)));
+        found.min_by_key(|(position, _)| *position).map_or(Self::Other, |(_, reason)| reason)
+    }
+}
+
+fn parse_dropped(text: &str) -> Option<u64> {
+    let (_, count) = text.rsplit_once(" dropped=")?;
+    count.split_whitespace().next()?.parse().ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_texts_of_influxdb_become_reasons() {
+        let conflict = "field type conflict: input field \"v\" on measurement \"m\" is type float, \
+                        already exists as type integer";
+        let partial = |dropped| Refusal::PartialWrite { dropped };
+        for (text, expect) in [
+            ("database not found: x", Refusal::DatabaseNotFound),
+            ("database not found: \"x\"", Refusal::DatabaseNotFound),
+            ("retention policy not found: x", Refusal::RetentionPolicyNotFound),
+            ("subscription not found", Refusal::OtherNotFound),
+            ("subscription already exists", Refusal::AlreadyExists),
+            ("retention policy already exists", Refusal::AlreadyExists),
+            (
+                "retention policy conflicts with an existing policy",
+                Refusal::RetentionPolicyConflict,
+            ),
+            (conflict, Refusal::FieldTypeConflict),
+            (&format!("partial write: {conflict}"), partial(None)),
+            (&format!("partial write: {conflict} dropped=1"), partial(Some(1))),
+            ("partial write: points beyond retention policy dropped=20", partial(Some(20))),
+            ("unable to parse 'm': missing fields", Refusal::Syntax),
+            ("error parsing query: found SELEC, expected SELECT, DELETE, SHOW", Refusal::Syntax),
+            ("invalid subscription URL: ftp://a", Refusal::Other),
+            // InfluxDB 1.12 and 2.
+            (
+                "partial write: x dropped=2 for database: d for retention policy: r",
+                partial(Some(2)),
+            ),
+            ("failure writing points to database: partial write: x dropped=3", partial(Some(3))),
+            // Names and points may contain any phrase.
+            ("database not found: \"partial write: dropped=3\"", Refusal::DatabaseNotFound),
+            ("unable to parse 'log text=\"not found': unbalanced quotes", Refusal::Syntax),
+        ] {
+            assert_eq!(Refusal::parse(text), expect, "{text}");
+        }
+    }
+
+    #[test]
+    fn only_what_may_pass_is_transient() {
+        for (status, text, expect) in [
+            (400, "partial write: points beyond retention policy dropped=20", false),
+            (404, "database not found: \"x\"", false),
+            (500, "retention policy not found: x", false),
+            (500, "timeout", true),
+            (401, "authorization failed", true),
+            (503, "", true),
+        ] {
+            assert_eq!(Error::refused(status, text.to_owned()).is_transient(), expect, "{text}");
+        }
+    }
+}
