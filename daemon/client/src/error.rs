@@ -1,9 +1,14 @@
 //! Errors of the client, worded for the person who typed the command.
 
 use std::error::Error as StdError;
-use std::{io, iter};
+use std::io;
+
+use connect::error_chain;
 
 use crate::address::{Address, InvalidAddress};
+
+/// The default port of gossip.
+const GOSSIP_PORT: u16 = 9090;
 
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
@@ -16,6 +21,12 @@ pub enum Error {
     Unreachable { address: String, why: String },
     #[error("cannot reach {address}: its certificate is not trusted ({why})")]
     Untrusted { address: String, why: String },
+    /// The connection was made, but broke before the response was complete.
+    #[error(
+        "lost the connection to {address}: the member may have stopped, before or after it \
+         carried out the request"
+    )]
+    Interrupted { address: String, source: reqwest::Error },
     /// A server responded, but not the way a member's HTTP API does.
     #[error(
         "{address} {why}; is it the address of a member's HTTP API (port 9092 by default; \
@@ -41,13 +52,17 @@ impl Error {
         Self::NotTheApi { address: address.to_string(), why: why.into() }
     }
 
-    pub(crate) fn of_transport(address: &Address, error: &reqwest::Error) -> Self {
-        let causes: Vec<Cause<'_>> = iter::successors(Some(error as _), next_cause).collect();
-        let root = causes.last().map(|cause| plain(*cause)).unwrap_or_default();
-        let is_closed = causes.iter().any(|cause| cause.is::<io::Error>())
-            || root.contains("connection closed before message completed");
+    pub(crate) fn of_transport(address: &Address, error: reqwest::Error) -> Self {
+        let root = error_chain(&error).last().map(plain).unwrap_or_default();
+        let tls = error_chain(&error).find_map(|cause| cause.downcast_ref());
+        let http = error_chain(&error).filter_map(|cause| cause.downcast_ref()).last();
+        let is_closed = |http: &hyper::Error| {
+            http.is_incomplete_message() || http.is_canceled() || http.is_closed()
+        };
+        let is_broken =
+            http.is_some_and(is_closed) || error_chain(&error).any(<dyn StdError>::is::<io::Error>);
         let unreachable = |why| Self::Unreachable { address: address.to_string(), why };
-        match causes.iter().find_map(|cause| cause.downcast_ref()) {
+        match tls {
             Some(rustls::Error::InvalidMessage(_)) if address.scheme() == "https" => {
                 Self::not_the_api(address, "does not use TLS, try http://")
             }
@@ -56,45 +71,26 @@ impl Error {
             }
             Some(other) => unreachable(other.to_string()),
             None if error.is_timeout() => unreachable("the request timed out".to_owned()),
+            // The system's reason may be as unhelpful as "Try again".
+            None if error.is_dns() => unreachable("its name cannot be resolved".to_owned()),
             None if error.is_connect() || error.is_redirect() => unreachable(root),
-            None if is_closed => {
+            // The file that was being sent cannot be read.
+            None if http.is_some_and(hyper::Error::is_user) => unreachable(root),
+            None if !is_broken => {
+                Self::not_the_api(address, format!("is not an HTTP server ({root})"))
+            }
+            // Gossip hangs up on a request, just as a member that stops does.
+            None if address.0.port() == Some(GOSSIP_PORT) => {
                 Self::not_the_api(address, "closed the connection without responding")
             }
-            None => Self::not_the_api(address, format!("is not an HTTP server ({root})")),
+            // The URL may contain a password.
+            None => Self::Interrupted { address: address.to_string(), source: error.without_url() },
         }
     }
-}
-
-type Cause<'a> = &'a (dyn StdError + 'static);
-
-/// Like `source`, but does not skip the error that an `io::Error` wraps. TLS errors arrive that
-/// way.
-fn next_cause<'a>(error: &Cause<'a>) -> Option<Cause<'a>> {
-    let wrapped = error.downcast_ref().and_then(io::Error::get_ref);
-    wrapped.map(|inner| inner as _).or_else(|| (*error).source())
 }
 
 /// The message in lower case and without the error number: `connection refused`.
-fn plain(error: Cause<'_>) -> String {
+fn plain(error: &(dyn StdError + 'static)) -> String {
     let text = error.to_string();
-    if text.starts_with("failed to lookup address information") {
-        // The system's reason may be as unhelpful as "Try again".
-        return "its name cannot be resolved".to_owned();
-    }
     text.split_once(" (os error").map_or_else(|| text.clone(), |(text, _)| text.to_lowercase())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn reasons_of_the_system_are_plain() {
-        for (text, expect) in [
-            ("Connection refused (os error 111)", "connection refused"),
-            ("failed to lookup address information: Try again", "its name cannot be resolved"),
-        ] {
-            assert_eq!(plain(&io::Error::other(text)), expect);
-        }
-    }
 }

@@ -8,7 +8,7 @@ use tokio_rustls::TlsAcceptor;
 use tokio_rustls::rustls::ServerConfig;
 use tokio_rustls::rustls::crypto::ring;
 
-use crate::{Client, Error, Options, Trust};
+use crate::{Address, Client, Error, Options, Trust};
 
 fn client(url: &str, trust: Trust) -> Client {
     let options = Options { url: url.to_owned(), trust, ..Options::default() };
@@ -92,7 +92,6 @@ fn an_empty_ca_file_is_rejected() {
 async fn other_servers_are_distinguished_from_a_member_that_returns_an_error() {
     for (response, expect) in [
         ("220 mail.example ESMTP\r\n", "is not an HTTP server"),
-        ("", "closed the connection without responding"),
         ("HTTP/1.1 200 OK\r\nConnection: close\r\n\r\n<html>", "sent an invalid response"),
         ("HTTP/1.1 302 Found\r\nContent-Length: 0\r\n\r\n", "returned 302 Found"),
         (
@@ -121,6 +120,38 @@ async fn other_servers_are_distinguished_from_a_member_that_returns_an_error() {
 }
 
 #[tokio::test]
+async fn a_connection_that_breaks_is_not_blamed_on_the_address() {
+    for response in [
+        "",
+        "HTTP/1.1 200 OK\r\nContent-",
+        "HTTP/1.1 200 OK\r\nContent-Length: 100\r\n\r\n{",
+        "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n1\r\n{\r\n",
+    ] {
+        for url in [serve(response).await, serve_tls(response).await.0] {
+            let client = client(&url, Trust::All);
+            let download = async {
+                let mut download = client.backup().await?;
+                while download.next_chunk().await?.is_some() {}
+                Ok(())
+            };
+            for result in [client.cluster().await.map(drop), download.await] {
+                let is_interrupted = matches!(result, Err(Error::Interrupted { .. }));
+                assert!(is_interrupted, "{url}, {response:?}: {result:?}");
+            }
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_connection_that_breaks_at_the_port_of_gossip_is_blamed_on_the_address() {
+    let result = client(&serve("").await, Trust::System).ping().await;
+    let Err(Error::Interrupted { source, .. }) = result else { panic!("{result:?}") };
+    let (gossip, _) = Address::parse("http://a:9090").expect("an address");
+    let error = Error::of_transport(&gossip, source);
+    assert!(matches!(error, Error::NotTheApi { .. }), "{error:?}");
+}
+
+#[tokio::test]
 async fn a_member_that_has_moved_is_named_with_its_new_address() {
     let response = "HTTP/1.1 301 Moved Permanently\r\nLocation: https://new.example/kap\r\nContent-Length: 0\r\n\r\n";
     let url = serve(response).await;
@@ -131,7 +162,12 @@ async fn a_member_that_has_moved_is_named_with_its_new_address() {
 
 #[tokio::test]
 async fn an_unreachable_member_is_reported_with_the_reason() {
-    let url = "http://127.0.0.1:1";
-    let error = client(url, Trust::System).ping().await.expect_err("the port is closed");
-    assert_eq!(error.to_string(), format!("cannot reach {url}: connection refused"));
+    // No name server is asked about a label of this length.
+    let unknown = format!("http://{}.invalid:1", "a".repeat(64));
+    for (url, why) in
+        [("http://127.0.0.1:1", "connection refused"), (&unknown, "its name cannot be resolved")]
+    {
+        let error = client(url, Trust::System).ping().await.expect_err(why);
+        assert_eq!(error.to_string(), format!("cannot reach {url}: {why}"));
+    }
 }

@@ -213,10 +213,10 @@ fn the_token_is_found_beside_the_data_of_the_daemon() {
 fn failures_say_what_to_do_and_have_their_exit_code() {
     let fake = FakeMember::start(member);
     let rpc = FakeMember::start(|_| (404, "", "This is the RPC port of a member.\n".to_owned()));
-    let gossip = FakeMember::start(|_| (0, "", String::new()));
+    let dying = FakeMember::start(|_| (0, "", String::new()));
     let url = fake.url();
     let rpc = rpc.url();
-    let gossip = gossip.url();
+    let dying = dying.url();
     let sesame = ("KAPACITOR_ADMIN_TOKEN", "sesame");
     for (code, words, vars, expect) in [
         (
@@ -233,9 +233,9 @@ fn failures_say_what_to_do_and_have_their_exit_code() {
         ),
         (
             1,
-            &["member", "list", "-url", &gossip],
+            &["member", "list", "-url", &dying],
             &[],
-            "closed the connection without responding; is it",
+            "the member may have stopped, before or after",
         ),
         (
             1,

@@ -77,13 +77,22 @@ async fn run(call: Call) -> CommandResult {
         .into());
     }
     let member = call.client()?;
-    let applied = member.apply(&request, is_on("dry-run")).await?;
+    let applied = member.apply(&request, is_on("dry-run")).await.map_err(advise)?;
     let diffs: String = applied.changes.iter().map(diff).collect();
     let mut out = diffs + &summary(&applied.changes, is_on("dry-run"));
     if let Some((comparison, range)) = applied.comparison.zip(range) {
         out = code_block(&out) + &test::impact::table(member, comparison, range).await?;
     }
     Ok(Output { out, ..Output::notes(applied.notes) })
+}
+
+fn advise(error: client::Error) -> Failure {
+    match error {
+        client::Error::Interrupted { .. } => {
+            format!("{error}; apply again, on any member: it is safe to repeat").into()
+        }
+        _ => error.into(),
+    }
 }
 
 /// Reads the secrets that the handlers refer to. The error has a line for each file that lacks one.

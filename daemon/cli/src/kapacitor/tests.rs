@@ -424,6 +424,15 @@ fn an_id_that_matches_nothing_and_could_be_a_matcher_gets_advice() {
 
 /// Otherwise the task would silently use the defaults of its template.
 #[test]
+fn a_member_that_dies_during_apply_causes_the_advice_to_apply_again() {
+    let fake = FakeMember::start(|_| (0, "", String::new()));
+    let outcome = run_with(&fake, "apply -allow-empty @.", &[]);
+    assert_ne!(outcome.code, 0);
+    assert!(outcome.err.contains("apply again"), "{}", outcome.err);
+    assert!(!outcome.err.contains("9092 by default"), "{}", outcome.err);
+}
+
+#[test]
 fn variables_without_a_type_are_not_ignored() {
     let files = [("v.json", r#"{"k":5}"#), ("t.yaml", "template-id: tm\nvars: {k: 5}")];
     for flag in ["-vars @v.json", "-vars @t.yaml", "-file @t.yaml"] {
