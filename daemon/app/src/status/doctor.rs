@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use futures::{StreamExt as _, stream};
 use gossip::Service;
 use host::system::clock;
-use member::{Callee, Member, MemberView};
+use member::{Callee, Member, MemberView, Unanswered};
 use rpc::Question;
 use runtime::cluster::ask::ask;
 use runtime::cluster::member_handle::Gone;
@@ -85,7 +85,8 @@ async fn probe(app: &App, member: MemberView) -> Vec<Json> {
         let failure = if let Err(error) = resolved.unwrap_or(Err(ErrorKind::TimedOut.into())) {
             Some(("name", error.to_string()))
         } else if let Err(e) = app.dialer.probe(service, address, member.id, PROBE_TIMEOUT).await {
-            Some(("port", e.why()))
+            let problem = if matches!(e, Unanswered::WrongKey(_)) { "key" } else { "port" };
+            Some((problem, e.why()))
         } else {
             let text = "its UDP packets do not arrive directly; other members relay them";
             (member.unheard && service == Service::Gossip).then(|| ("udp", text.to_owned()))

@@ -188,7 +188,7 @@ fn ports(cluster: &Cluster, checked: &[Checked]) -> Vec<Finding> {
 }
 
 fn is_wrong_key(port: &PortCheck) -> bool {
-    port.service == "rpc" && port.error.as_ref().is_some_and(|error| error.contains("cluster key"))
+    port.problem.as_deref() == Some("key")
 }
 
 /// Compares each clock with the one that is furthest behind.
@@ -243,14 +243,11 @@ mod tests {
     fn the_same_error_from_several_members_is_one_finding() {
         let cluster = cluster(["a", "b"]);
         let [one, other] = [&cluster.members[0], &cluster.members[1]];
-        for (error, then) in [
-            ("it does not have the same cluster key", "[cluster] keys"),
-            ("connection refused", "start the member"),
-        ] {
+        for (problem, then) in [("key", "[cluster] keys"), ("port", "start the member")] {
             let checked = [one, other].map(|member| {
                 let check = serde_json::json!({"member-id": member.id, "time": "", "keys": 0, "ports": [{
                     "member": other.id, "status": "failed", "service": "rpc", "address": "c:1",
-                    "problem": "port", "error": error,
+                    "problem": problem, "error": "any text",
                 }]});
                 let check = serde_json::from_value(check).expect("a check");
                 Checked { check, skew: None, took: SignedDuration::ZERO }

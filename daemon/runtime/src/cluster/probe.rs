@@ -8,7 +8,7 @@ use connect::{Guard, Trust, http_client_builder};
 use gossip::Service;
 use member::{CallError, Unanswered};
 use model::MemberId;
-use rpc::{Header, Reply, Request};
+use rpc::{Header, Refusal, Reply, Request};
 use tokio::io::AsyncReadExt as _;
 use tokio::net::TcpStream;
 use tokio::time::timeout;
@@ -45,9 +45,7 @@ impl Dialer {
         let dial = async {
             match service {
                 Service::Gossip => gossip(address).await,
-                Service::Rpc => {
-                    self.hello(address, member, deadline).await.map_err(Unanswered::Failed)
-                }
+                Service::Rpc => self.hello(address, member, deadline).await,
                 Service::Api => http(&self.api, address).await.map_err(Unanswered::Failed),
             }
         };
@@ -60,18 +58,20 @@ impl Dialer {
         address: &str,
         member: MemberId,
         deadline: Duration,
-    ) -> Result<(), String> {
-        match self.caller.call(address, &self.header, &Request::Hello, deadline).await {
-            Ok(Ok(Reply::Hello(reply))) if reply.hello.member == member => Ok(()),
+    ) -> Result<(), Unanswered> {
+        let why = match self.caller.call(address, &self.header, &Request::Hello, deadline).await {
+            Ok(Ok(Reply::Hello(reply))) if reply.hello.member == member => return Ok(()),
+            Ok(Err(refusal @ Refusal::Unauthenticated)) => {
+                return Err(Unanswered::WrongKey(refusal.to_string()));
+            }
             Ok(Ok(Reply::Hello(reply))) => {
-                Err(format!("the address belongs to member {}", reply.hello.member))
+                format!("the address belongs to member {}", reply.hello.member)
             }
-            Ok(Ok(_)) => Err("unexpected type of response".to_owned()),
-            Ok(Err(refusal)) => Err(refusal.to_string()),
-            Err(CallError::Unreachable(why) | CallError::Lost(why) | CallError::NotRpc(why)) => {
-                Err(why)
-            }
-        }
+            Ok(Ok(_)) => "unexpected type of response".to_owned(),
+            Ok(Err(refusal)) => refusal.to_string(),
+            Err(CallError::Unreachable(why) | CallError::Lost(why) | CallError::NotRpc(why)) => why,
+        };
+        Err(Unanswered::Failed(why))
     }
 }
 
