@@ -14,7 +14,7 @@ trap 'exit 130' INT
 # part NAME MINUTES DESCRIPTION
 part() {
     part_names+=("$1")
-    part_list+=("$(printf '  %-10s %2d min  %s' "$@")")
+    part_list+=("$(printf '  %-12s %2d min  %s' "$@")")
 }
 
 # build PROGRAM…: builds these release programs, and sets `programs` to their folder.

@@ -47,6 +47,13 @@ part_processes() {
     step env "${settings[@]}" KILLS=200 e2e/processes.sh kill_9
 }
 
+part schemathesis 5 'generated requests to the HTTP API, compared with openapi.yaml'
+part_schemathesis() {
+    packages influxdb iproute2
+    build kapacitord
+    step e2e/openapi/generated_requests.py --programs "$programs" --seed "$seed"
+}
+
 comparison() {
     packages influxdb nftables iproute2
     build kapacitord

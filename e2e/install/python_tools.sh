@@ -2,11 +2,12 @@
 # Installs a set of packages from PyPI into the virtual environment target/SET, unless already
 # installed.
 #   python_tools.sh SET
-#     agents      what the Python agents of docs/udf.md import
-#     browser     pytest, the driver and the checks for the tests of the status page
-#     checkers    the checkers for rendered charts
-#     containers  pytest, for the tests of the images
-#     ruff        the formatter and linter of Python
+#     agents        what the Python agents of docs/udf.md import
+#     browser       pytest, the driver and the checks for the tests of the status page
+#     checkers      the checkers for rendered charts
+#     containers    pytest, for the tests of the images
+#     ruff          the formatter and linter of Python
+#     schemathesis  generates requests from openapi.yaml
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 options=(--quiet --disable-pip-version-check)
@@ -20,8 +21,9 @@ checkers)
     ;;
 containers) wanted=("$pytest" pytest-xdist==3.9.0) ;;
 ruff) wanted=(ruff==0.17.8) ;;
+schemathesis) wanted=(schemathesis==4.32.5 hypothesis==6.179.0) ;;
 *)
-    echo "invalid set '${1-}': expected agents, browser, checkers, containers or ruff" >&2
+    echo "invalid set '${1-}': expected agents, browser, checkers, containers, ruff or schemathesis" >&2
     exit 1
     ;;
 esac

@@ -170,7 +170,8 @@ pub fn plan_add(
     Ok(AddStep::Admit(admission(roster, own, hello)))
 }
 
-fn is_host_port(address: &str) -> bool {
+/// True if an address has the form `host:port`.
+pub fn is_host_port(address: &str) -> bool {
     address.len() <= MAX_TEXT
         && address.rsplit_once(':').is_some_and(|(host, port)| {
             !host.is_empty()

@@ -28,7 +28,8 @@ mod timing_by_size;
 mod tests;
 
 pub use add_and_remove::{
-    AddError, AddStep, Admission, Dialled, Hello, RemoveError, Service, plan_add, plan_remove,
+    AddError, AddStep, Admission, Dialled, Hello, RemoveError, Service, is_host_port, plan_add,
+    plan_remove,
 };
 pub use broadcast::{BROADCAST_LIMIT, BroadcastError, MAX_QUEUED_BROADCASTS};
 pub use config::Config;

@@ -166,6 +166,7 @@ impl Recordings {
         let own_id = id.to_owned();
         let path = self.path(id, kind);
         if self.runs.get(id).is_some() || path.exists() {
+            // The original responds with 500.
             return Err(TaskError::Failed("recording already exists".into()));
         }
         self.runs.begin(id, kind, move |_, control| {

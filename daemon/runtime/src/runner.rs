@@ -268,7 +268,7 @@ impl Runner {
         for id in plan.kubernetes() {
             let text = "cannot use the k8sAutoscale node, could not create kubernetes client";
             kubernetes::find(clusters, id)
-                .map_err(|e| TaskError::Failed(format!("{text}: {e}")))?;
+                .map_err(|e| TaskError::Invalid(format!("{text}: {e}")))?;
         }
         Ok(plan)
     }
@@ -278,7 +278,7 @@ impl Runner {
         let functions = self.context.functions.known();
         let deadman = self.context.global_deadman;
         let checked = script::evaluate(&task.script, Some(&task.vars), &functions, deadman);
-        let checked = checked.map_err(|error| TaskError::Failed(error.to_string()))?;
+        let checked = checked.map_err(|error| TaskError::Invalid(error.to_string()))?;
         namespace::confine(checked.plan, task)
     }
 
@@ -442,7 +442,8 @@ impl Runner {
     }
 }
 
-/// Like [`Task::start`], and turns a panic into an error.
+/// Like [`Task::start`], and turns a panic into an error. A mistake in the script counts as a
+/// failure, because the original responds with 500.
 fn start_task(plan: &Plan, settings: &Settings) -> TaskResult<Task> {
     let task = panics::catch(|| Task::start(plan, settings));
     task.unwrap_or_else(|panic| Err(panic.to_string())).map_err(TaskError::Failed)

@@ -164,7 +164,7 @@ async fn the_token_of_the_data_directory_makes_the_first_users() {
     let again = ask(&daemon, &admin, "POST", "/users", &user).await;
     assert_eq!(
         (again.status, &*again.error()),
-        (500, "failed to create user: user already exists")
+        (409, "failed to create user: user already exists")
     );
     // She may look at users, but not make herself an admin.
     assert_eq!(ask(&daemon, &ann, "GET", "/users/ann", &Json::Null).await.success().json(), shown);

@@ -23,6 +23,7 @@ mod limits;
 mod load_directory;
 mod managed;
 mod membership_permission;
+mod mistakes;
 mod outgoing_requests;
 mod pending;
 mod placeholders;

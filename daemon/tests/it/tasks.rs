@@ -162,7 +162,7 @@ async fn patching_enables_disables_renames_and_leaves_the_rest() {
     let answer = daemon.ask("PATCH", "/tasks/t", r#"{"id": "u"}"#).await;
     assert_eq!(
         (answer.status, answer.error().as_str()),
-        (500, "failed to create new task during ID change: task already exists")
+        (400, "failed to create new task during ID change: task already exists")
     );
     let answer = daemon.ask("PATCH", "/tasks/t", r#"{"script": "stream|"}"#).await;
     assert_eq!(answer.status, 400);

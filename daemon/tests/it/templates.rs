@@ -75,7 +75,7 @@ async fn a_changed_template_changes_its_tasks_or_nothing() {
     let needs_more = format!("var more string\n{TEMPLATE}");
     let patch = json!({"script": needs_more}).to_string();
     let answer = daemon.ask("PATCH", "/templates/tpl", &patch).await;
-    assert_eq!(answer.status, 500);
+    assert_eq!(answer.status, 400);
     assert!(answer.error().starts_with("error reloading associated task t: "), "{answer:?}");
     assert_eq!(daemon.get("/templates/tpl").await["script"], other, "all is put back");
     daemon.get("/tasks/t/other").await;

@@ -63,7 +63,7 @@ async fn a_renamed_handler_leaves_its_old_name_and_takes_no_one_elses() {
     daemon.send("POST", HANDLERS, &post("g")).await;
     let rename = |to: &str| json!([{"op": "replace", "path": "/id", "value": to}]);
     let taken = daemon.ask("PATCH", &format!("{HANDLERS}/h"), &rename("g").to_string()).await;
-    assert_eq!(taken.status, 500, "{}", taken.text());
+    assert_eq!(taken.status, 409, "{}", taken.text());
     assert_eq!(daemon.handlers("cpu").await, ["g", "h"]);
     daemon.send("PATCH", &format!("{HANDLERS}/h"), &rename("i")).await;
     assert_eq!(daemon.handlers("cpu").await, ["g", "i"]);
@@ -100,7 +100,7 @@ async fn wrong_handlers_are_refused() {
             "PATCH",
             &one,
             json!([{"op": "replace", "path": "/topic", "value": "mem"}]),
-            500,
+            400,
             "failed to update handler: cannot change topic in update",
         ),
         ("GET", "/alerts/topics/none", json!({}), 404, "unknown topic: \"none\""),
@@ -108,7 +108,7 @@ async fn wrong_handlers_are_refused() {
             "GET",
             "/alerts/topics/none/events",
             json!({}),
-            500,
+            404,
             "failed to get topic events: unknown topic \"none\"",
         ),
         (

@@ -84,9 +84,9 @@ pub async fn apply(
 }
 
 fn interrupted(error: TaskError) -> TaskError {
-    TaskError::Failed(format!(
-        "{error}; some changes may have been made, so apply the folder again"
-    ))
+    error.map_text(|text| {
+        format!("{text}; some changes may have been made, so apply the folder again")
+    })
 }
 
 fn subfolder_of(path: &str) -> &str {

@@ -103,7 +103,7 @@ pub async fn patch(
         check_id("task", &new_id)?;
         if tasks.task(&new_id).is_some() {
             let text = "failed to create new task during ID change: task already exists";
-            return Err(TaskError::Failed(text.into()));
+            return Err(TaskError::Invalid(text.into()));
         }
         edits.push(Edit::DeleteTask(old.id));
         before = TaskStatus::Disabled;

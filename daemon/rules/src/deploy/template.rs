@@ -70,6 +70,7 @@ pub async fn patch(
         check_id("template", &request.id)?;
         if tasks.template(&request.id).is_some() {
             let text = "failed to create new template for ID change: template already exists";
+            // The original responds with 500.
             return Err(TaskError::Failed(text.into()));
         }
         edits.push(Edit::DeleteTemplate(new.id));
@@ -89,8 +90,13 @@ pub async fn patch(
     Management::edited(&mut new.managed);
     edits.push(Edit::PutTemplate(new.clone()));
     for (old, state) in tasks.tasks().into_iter().filter(|(task, _)| task.template_id == id) {
-        let failed =
-            |e| TaskError::Failed(format!("error reloading associated task {}: {e}", old.id));
+        let failed = |error| {
+            let text = format!("error reloading associated task {}: {error}", old.id);
+            match error {
+                TaskError::Forbidden(_) => TaskError::Forbidden(text),
+                _ => TaskError::Invalid(text),
+            }
+        };
         let mut task = with_template(tasks, &old, &new, right).map_err(failed)?;
         // A new `last_enabled` makes other members restart the task, too.
         if task.status == TaskStatus::Enabled && !(task.runs_like(&old) && state.is_started()) {

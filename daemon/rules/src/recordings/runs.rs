@@ -149,7 +149,7 @@ impl<T: Clone + Serialize + DeserializeOwned + Send + 'static> Runs<T> {
         if running.len() >= MAX_RUNNING {
             let text =
                 format!("{MAX_RUNNING} are already running: wait for one to end, or delete one");
-            return Err(TaskError::Failed(text));
+            return Err(TaskError::Invalid(text));
         }
         let run = BackgroundRun::new(id, clock::now(), RunStatus::Running, info.clone());
         self.put(run.clone())?;

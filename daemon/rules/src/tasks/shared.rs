@@ -12,7 +12,7 @@ use member::{Command, Input, Member};
 use model::{Str, Time};
 use parking_lot::Mutex;
 use rpc::SpecKey;
-use runtime::definition::{TaskDefinition, TaskError, TaskResult, TaskTemplate, script};
+use runtime::definition::{TaskDefinition, TaskResult, TaskTemplate, script};
 use serde::Serialize;
 use serde_json::json;
 use tokio::sync::Notify;
@@ -148,8 +148,7 @@ impl Tasks {
         }
         let loaded = loaded::keys(&self.store)?;
         let (unshared, shared) = entries.into_iter().partition(|(key, _)| loaded.contains(key));
-        let written = self.runner.member.command(Command::Share(shared)).await;
-        written.map_err(|error| TaskError::Failed(error.to_string()))?;
+        self.runner.member.command(Command::Share(shared)).await?;
         Ok(unshared)
     }
 

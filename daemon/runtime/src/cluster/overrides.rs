@@ -5,6 +5,7 @@
 //! other changes are specific to this host, and are kept in its local store.
 
 use std::collections::BTreeMap;
+use std::fmt::Display;
 use std::mem;
 use std::sync::{Arc, PoisonError, RwLock};
 
@@ -14,7 +15,7 @@ use host::config::overrides::{self as rules, Override, Update};
 use host::config::{Config, InfluxDb};
 use host::store::{Change, Store, StoreError, Table};
 use host::system::audit::Actor;
-use member::{Command, Member};
+use member::{Command, CommandError, Member};
 use receiver::Options;
 use rpc::SpecKey;
 use tokio::sync::Notify;
@@ -173,29 +174,30 @@ impl Overrides {
             let text = format!("failed to override configuration {element}: {why}");
             return Err(OverrideError::Request(text));
         }
-        let failed = |why: String| {
-            OverrideError::Failed(format!("failed to update configuration {path}: {why}"))
-        };
+        let text = |why: &dyn Display| format!("failed to update configuration {path}: {why}");
         let changes = difference(&old.stored, &new.stored);
         if rules::is_shared(path) {
             let changes = changes.map(|(path, entry)| {
                 (SpecKey::Override { path: path.as_str().into() }, entry.map(to_text))
             });
             let shared = member.command(Command::Share(changes.collect())).await;
-            shared.map_err(|why| failed(why.to_string()))?;
+            shared.map_err(|error| match error {
+                CommandError::Spec(_) => OverrideError::Request(text(&error)),
+                _ => OverrideError::Failed(text(&error)),
+            })?;
             self.load_shared(member).await;
             tracing::info!(service = "config", path, "configuration changed over the API");
             return Ok(());
         }
         let followed = if self.has_effect() { &new.config } else { &self.base };
-        let switch_influxdbs =
-            prepare_influxdbs(&followed.influxdb).map_err(|_| failed(UNUSABLE.to_owned()))?;
+        let switch_influxdbs = prepare_influxdbs(&followed.influxdb)
+            .map_err(|_| OverrideError::Request(text(&UNUSABLE)))?;
         let changes = changes.map(|(path, entry)| match entry {
             Some(entry) => Change::put(OVERRIDES, path, entry),
             None => Ok(Change::delete(OVERRIDES, path)),
         });
         let write = || self.store.write(&changes.collect::<Result<Vec<_>, _>>()?);
-        tokio::task::block_in_place(write).map_err(|e| failed(e.to_string()))?;
+        tokio::task::block_in_place(write).map_err(|e| OverrideError::Failed(text(&e)))?;
         for (path, after) in difference(&old.stored, &new.stored) {
             let key = SpecKey::Override { path: path.as_str().into() };
             let before = old.stored.get(path).map(to_text);

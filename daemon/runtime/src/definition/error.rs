@@ -2,6 +2,7 @@
 
 use client::definition::InvalidDefinition;
 use host::store::StoreError;
+use member::CommandError;
 
 /// A failed operation on a task, template, recording or replay.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
@@ -17,11 +18,35 @@ pub enum TaskError {
     Failed(String),
 }
 
+impl TaskError {
+    /// Returns the same kind of error with another text.
+    #[must_use]
+    pub fn map_text(self, change: impl FnOnce(String) -> String) -> Self {
+        match self {
+            Self::Invalid(text) => Self::Invalid(change(text)),
+            Self::NotFound(text) => Self::NotFound(change(text)),
+            Self::Forbidden(text) => Self::Forbidden(change(text)),
+            Self::Failed(text) => Self::Failed(change(text)),
+        }
+    }
+}
+
 pub type TaskResult<T = ()> = Result<T, TaskError>;
 
 impl From<InvalidDefinition> for TaskError {
     fn from(error: InvalidDefinition) -> Self {
         Self::Invalid(error.message)
+    }
+}
+
+impl From<CommandError> for TaskError {
+    fn from(error: CommandError) -> Self {
+        match error {
+            CommandError::Spec(_) | CommandError::InvalidSpec(_) => {
+                Self::Invalid(error.to_string())
+            }
+            _ => Self::Failed(error.to_string()),
+        }
     }
 }
 

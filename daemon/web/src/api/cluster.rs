@@ -130,6 +130,9 @@ pub(super) async fn add(app: AppState, body: Bytes) -> ApiResult {
     let AddRequest { rpc_address, code } = serde_json::from_slice(&body).map_err(|e| {
         ApiError::bad(format!(r#"invalid JSON: expected {{"rpc-address": "host:port"}}: {e}"#))
     })?;
+    if !gossip::is_host_port(&rpc_address) {
+        return Err(ApiError::bad(format!("invalid address {rpc_address:?}: expected host:port")));
+    }
     if let Some(code) = code {
         let text = "the code is incomplete: copy the whole command that `kapacitorctl member invite` prints";
         let code = ClusterKey::parse(&code).map_err(|_| ApiError::bad(text))?;
@@ -190,21 +193,22 @@ pub(super) async fn remove(app: AppState, Path(id): Path<String>) -> ApiResult {
 impl From<CommandError> for ApiError {
     fn from(error: CommandError) -> Self {
         let status = match &error {
-            CommandError::Unreachable { .. } => StatusCode::BAD_GATEWAY,
+            CommandError::Unreachable { .. } | CommandError::JoinFailed { .. } => {
+                StatusCode::BAD_GATEWAY
+            }
             CommandError::NotRpc { .. }
             | CommandError::Unauthenticated { .. }
             | CommandError::CannotAdd { .. }
+            | CommandError::Spec(_)
             | CommandError::InvalidSpec(_) => StatusCode::BAD_REQUEST,
             CommandError::CannotRemove(gossip::RemoveError::UnknownId(_)) => StatusCode::NOT_FOUND,
             CommandError::CannotRemove(_)
             | CommandError::NoSurvivor
+            | CommandError::HandlerExists { .. }
             | CommandError::ChangeUnderWay => StatusCode::CONFLICT,
             CommandError::Leaving(_) | CommandError::Disk(_) | CommandError::Unsaved(_) => {
                 StatusCode::SERVICE_UNAVAILABLE
             }
-            CommandError::JoinFailed { .. }
-            | CommandError::HandlerExists { .. }
-            | CommandError::Spec(_) => StatusCode::INTERNAL_SERVER_ERROR,
         };
         Self::new(status, error)
     }

@@ -15,10 +15,6 @@ const MAX_WAIT: Duration = Duration::from_secs(90);
 
 /// `GET /explain?task=cpu-high&tag=host=db1&wait=20s`, or with `alert=ID` or `at=3h`
 pub(super) async fn get(app: AppState, params: Params) -> ApiResult {
-    let names = params.pairs().map(|(name, _)| name).filter(|name| !["u", "p"].contains(name));
-    if let Some(error) = model::unknown_key(names, &["task", "alert", "tag", "wait", "at"]) {
-        return Err(ApiError::bad(error));
-    }
     let tags = params.pairs().filter(|(name, _)| *name == "tag").map(|(_, tag)| tag);
     Ok(ok(&explain(&app, parse_question(&params, tags, params.get("at"))?).await?))
 }

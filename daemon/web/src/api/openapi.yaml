@@ -942,6 +942,9 @@ paths:
         content: {application/json: {schema: {$ref: '#/components/schemas/Invitation'}}}
       responses:
         '204': {description: Done}
+        '502':
+          description: The new member cannot be reached, or did not join
+          content: {application/json: {schema: {$ref: '#/components/schemas/Error'}}}
         default: {$ref: '#/components/responses/Error'}
 
   /kapacitor/v1/cluster/members/{member}:
@@ -999,7 +1002,7 @@ paths:
       summary: Read this description
       x-permission: any
       responses:
-        '200': {description: OK, content: {text/yaml: {schema: {type: string}}}}
+        '200': {description: OK, content: {text/yaml: {}}}
         default: {$ref: '#/components/responses/Error'}
 
   /metrics:
@@ -1524,11 +1527,11 @@ components:
       schema: {type: string}
   responses:
     Error:
-      description: The request is invalid (400), needs a login (401) or a permission (403), names nothing that exists (404), or has failed.
+      description: The request is invalid (400), needs a login (401) or a permission (403), names nothing that exists (404), conflicts with what exists (409), or has failed.
       content: {application/json: {schema: {$ref: '#/components/schemas/Error'}}}
     TextError:
-      description: The error as plain text, whatever the content type says.
-      content: {text/plain: {schema: {type: string}}}
+      description: The error as plain text. The content type says JSON, as in Kapacitor 1.8.
+      content: {application/json: {}}
   parameters:
     pattern:
       name: pattern
@@ -2137,20 +2140,33 @@ components:
 
     Notify:
       type: object
-      description: Makes a handler group, repeat and escalate. Durations are like 30s or 4h.
+      description: Makes a handler group, repeat and escalate. It is returned as it was written. Null stands for the default.
       properties:
-        group-by: {type: array, items: {type: string}, description: Names of tags.}
-        wait: {type: string, description: How long a new alert waits for others of its group.}
-        interval: {type: string, description: The least time between two messages of a group.}
-        repeat: {type: string, description: When to remind.}
-        after: {type: string, description: How long an alert must stay unacknowledged.}
+        group-by: {allOf: [{$ref: '#/components/schemas/NotifyTexts'}], description: Names of tags.}
+        wait:
+          allOf: [{$ref: '#/components/schemas/NotifyDuration'}]
+          description: How long a new alert waits for others of its group.
+        interval:
+          allOf: [{$ref: '#/components/schemas/NotifyDuration'}]
+          description: The least time between two messages of a group.
+        repeat: {type: string, nullable: true, description: 'When to remind, such as 4h.'}
+        after:
+          allOf: [{$ref: '#/components/schemas/NotifyDuration'}]
+          description: How long an alert must stay unacknowledged.
         during:
-          type: array
-          items: {type: string}
+          allOf: [{$ref: '#/components/schemas/NotifyTexts'}]
           description: Weekly periods, such as Mon-Fri 09:00-18:00 Europe/Berlin.
-        except: {type: array, items: {type: string}}
-        fallback: {type: boolean, description: Take only what no other handler tells anyone.}
-        message: {type: string, description: A template.}
+        except: {$ref: '#/components/schemas/NotifyTexts'}
+        fallback: {type: boolean, nullable: true, description: Take only what no other handler tells anyone.}
+        message: {type: string, nullable: true, description: A template.}
+
+    NotifyTexts:
+      description: A list of strings, or one string.
+      oneOf: [{type: array, items: {type: string}}, {type: string, nullable: true}]
+
+    NotifyDuration:
+      description: A duration such as 30s or 4h, or 0.
+      oneOf: [{type: string, nullable: true}, {type: number, enum: [0]}]
 
     HandlerMatch:
       description: Matchers, or a lambda, that select events. An empty one selects all.

@@ -92,6 +92,7 @@ async fn list_replays(app: AppState, params: Params) -> ApiResult {
 
 async fn get_recording(app: AppState, id: Path<String>) -> ApiResult {
     block_in_place(|| {
+        // The original responds with 500.
         let none = || ApiError::failed("error finding recording: no recording exists");
         let run = app.recordings.runs.get(&id).ok_or_else(none)?;
         Ok(with_status(status_code(run.status), &recording_json(&app, &run)))

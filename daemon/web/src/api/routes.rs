@@ -113,7 +113,7 @@ fn v1() -> impl Iterator<Item = Route> {
         route("POST /acknowledgements", Silence, acknowledgements::create).only(&[]),
         route("DELETE /acknowledgements", Silence, acknowledgements::delete),
         route("GET /history", Read, history::get),
-        route("GET /explain", Api, explain::get),
+        route("GET /explain", Api, explain::get).only(&["task", "alert", "tag", "wait", "at"]),
         route("GET /cluster", Read, cluster::get).only(&[]),
         route("GET /cluster/check", Read, check).only(&["member"]),
         route("POST /cluster/invitation", Admin, cluster::invite).only(&[]),

@@ -11,6 +11,7 @@ use app::App;
 use axum::body::Bytes;
 use axum::extract::{Extension, OriginalUri, Path};
 use axum::http::StatusCode;
+use axum::response::Response;
 use host::access::auth::exec_permission::HostRight;
 use host::access::auth::permissions::Caller;
 use host::access::auth::permissions::Needs::{Api, Read};
@@ -18,6 +19,7 @@ use host::system::audit;
 use host::system::text_file::without_mark;
 use member::{Command, CommandError, Member};
 use model::{Duration, Str, Time};
+use receiver::KindError;
 use rules::inspect::findings::missing_section;
 use runtime::definition::check_keys;
 use serde::Deserialize;
@@ -86,7 +88,7 @@ async fn list_events(app: AppState, Path(id): Path<Str>, uri: OriginalUri) -> Ap
     let topic = id.clone();
     let min = min_level(&Params::of(&uri))?;
     let events = app.member.look_durable(move |member| member.topics().events(&topic, min)).await?;
-    let unknown = || ApiError::failed(format!("failed to get topic events: unknown topic {id:?}"));
+    let unknown = || ApiError::missing(format!("failed to get topic events: unknown topic {id:?}"));
     let events = events.ok_or_else(unknown)?;
     let events: Json = events.iter().map(|(event, state)| event_json(&id, event, state)).collect();
     Ok(ok(&json!({"link": Link::verbatim(uri.path()), "topic": id, "events": events})))
@@ -138,6 +140,7 @@ async fn put_event(app: AppState, Path((topic, id)): InTopic, body: Bytes) -> Ap
             origin,
             level_since: None,
             reading: None,
+            why_ended: None,
         };
         audit::record("import", format_args!("alert {id} of topic {topic}"));
         app.member.tell(member::Input::RestoreState { topic, id, state });
@@ -203,7 +206,18 @@ async fn create_handler(
 ) -> ApiResult {
     let context = "failed to create handler";
     let spec = check(&right, read_spec(&body, &topic, "invalid handler json")?, context)?;
-    if params.is_dry_run() { Ok(no_content()) } else { save(&app, spec, true, context).await }
+    if params.is_dry_run() {
+        return Ok(no_content());
+    }
+    let put = Command::PutHandler { spec: spec.clone(), create: true, file: None };
+    app.member.command(put).await.map_err(|error| match error {
+        // The original responds with 500.
+        CommandError::HandlerExists { id, .. } => ApiError::failed(format!(
+            "{context}: cannot register handler, handler with ID {id:?} already exists"
+        )),
+        error => error.into(),
+    })?;
+    Ok(changed_handler(&app, &spec))
 }
 
 async fn put_handler(app: AppState, right: Right, path: InTopic, body: Bytes) -> ApiResult {
@@ -242,9 +256,9 @@ async fn patch_handler(app: AppState, right: Right, path: InTopic, body: Bytes) 
     )
     .map_err(|e| ApiError::bad(format!("failed to apply patch: {e}")))?;
     let new = HandlerSpec::from_json(new.to_string().as_bytes())
-        .map_err(|e| ApiError::failed(format!("failed to unmarshal patched json: {e}")))?;
+        .map_err(|e| ApiError::bad(format!("failed to unmarshal patched json: {e}")))?;
     if new.topic != old.topic {
-        return Err(ApiError::failed("failed to update handler: cannot change topic in update"));
+        return Err(ApiError::bad("failed to update handler: cannot change topic in update"));
     }
     replace(&app, &right.and(old.privileged), &old, new).await
 }
@@ -290,18 +304,18 @@ fn read_spec(body: &[u8], topic: &str, context: &str) -> ApiResult<HandlerSpec> 
 
 async fn replace(app: &App, right: &HostRight, old: &HandlerSpec, new: HandlerSpec) -> ApiResult {
     let is_renamed = new.id != old.id;
-    let context = "failed to update handler";
     // Clearing the revision of a managed handler makes its controller send it again.
     let managed = old.managed.as_ref().map(|_| ManagedHandler::default());
     let set = if is_renamed { String::new() } else { old.set.clone() };
-    let new = HandlerSpec { managed, set, ..new };
-    let response = save(app, check(right, new, context)?, is_renamed, context).await?;
+    let new = check(right, HandlerSpec { managed, set, ..new }, "failed to update handler")?;
+    let put = Command::PutHandler { spec: new.clone(), create: is_renamed, file: None };
+    app.member.command(put).await?;
     if is_renamed {
         let topic = old.topic.as_str().into();
         let id = old.id.as_str().into();
         app.member.command(Command::DeleteHandler { topic, id }).await?;
     }
-    Ok(response)
+    Ok(changed_handler(app, &new))
 }
 
 /// Validates a handler and the caller's right to define it.
@@ -315,32 +329,28 @@ fn check(right: &HostRight, spec: HandlerSpec, context: &str) -> ApiResult<Arc<H
     valid.map_err(|e| ApiError::bad(format!("invalid handler spec: {e}")))?;
     let handler = notify::Handler::compile(spec.clone());
     let handler = handler.map_err(|error| match error {
-        notify::HandlerError::Matcher(_) => ApiError::bad(format!("{context}: {error}")),
         // The original responds with 500 to these.
-        _ => ApiError::failed(format!("{context}: {error}")),
+        notify::HandlerError::Kind(KindError::Unknown(_) | KindError::Options { .. }) => {
+            ApiError::failed(format!("{context}: {error}"))
+        }
+        _ => ApiError::bad(format!("{context}: {error}")),
     })?;
     let permitted = right.check(right.needed_by(handler.action()));
     permitted.map_err(|why| ApiError::new(StatusCode::FORBIDDEN, why))?;
     Ok(spec)
 }
 
-async fn save(app: &App, spec: Arc<HandlerSpec>, create: bool, context: &str) -> ApiResult {
-    let put = Command::PutHandler { spec: spec.clone(), create, file: None };
-    app.member.command(put).await.map_err(|error| match error {
-        CommandError::HandlerExists { id, .. } => ApiError::failed(format!(
-            "{context}: cannot register handler, handler with ID {id:?} already exists"
-        )),
-        error => error.into(),
-    })?;
+/// Responds with a handler and its notes.
+fn changed_handler(app: &App, spec: &Arc<HandlerSpec>) -> Response {
     let handler = notify::Handler::compile(spec.clone()).ok();
     let finding = handler
         .as_ref()
         .and_then(|handler| missing_section(&app.services.sections(), handler.action()));
     let advice = handler.as_ref().and_then(notify::Handler::advice).map(str::to_owned);
-    Ok(with_notes(
-        ok(&handler_json(&spec)),
+    with_notes(
+        ok(&handler_json(spec)),
         finding.map(|finding| finding.to_string()).into_iter().chain(advice),
-    ))
+    )
 }
 
 fn pattern(params: &Params) -> ApiResult<Glob> {

@@ -86,7 +86,9 @@ async fn hash(app: &App, password: String) -> ApiResult<Option<Password>> {
 impl From<UserError> for ApiError {
     fn from(error: UserError) -> Self {
         match error {
-            UserError::Exists => Self::failed(format!("failed to create user: {error}")),
+            UserError::Exists => {
+                Self::new(StatusCode::CONFLICT, format!("failed to create user: {error}"))
+            }
             UserError::Missing => Self::missing(error),
             UserError::InFile(_) => Self::new(StatusCode::CONFLICT, error),
             UserError::Disk(_) => Self::failed(error),

@@ -113,7 +113,7 @@ impl HandlerPlan {
     pub(super) async fn put(&self, runner: &Runner) -> TaskResult {
         for spec in self.puts.iter().cloned() {
             let put = Command::PutHandler { spec, create: false, file: None };
-            runner.member.command(put).await.map_err(failed)?;
+            runner.member.command(put).await?;
         }
         Ok(())
     }
@@ -121,7 +121,7 @@ impl HandlerPlan {
     pub(super) async fn delete(self, runner: &Runner) -> TaskResult {
         for (topic, id) in self.deletions {
             let delete = Command::DeleteHandler { topic: topic.into(), id: id.into() };
-            runner.member.command(delete).await.map_err(failed)?;
+            runner.member.command(delete).await?;
         }
         Ok(())
     }
@@ -136,17 +136,16 @@ fn passes_on_to(spec: &HandlerSpec, topic: &str) -> bool {
     }
 }
 
-fn failed(error: impl ToString) -> TaskError {
-    TaskError::Failed(error.to_string())
-}
-
 async fn existing(runner: &Runner) -> TaskResult<BTreeMap<HandlerId, Existing>> {
     let look = |member: &Member| {
         let all = member.specs().iter().filter(|(key, _)| matches!(key, SpecKey::Handler { .. }));
         all.map(|(_, state)| state.clone()).collect::<Vec<_>>()
     };
-    let states =
-        runner.member.look(look).await.map_err(|_| failed("this member is shutting down"))?;
+    let states = runner
+        .member
+        .look(look)
+        .await
+        .map_err(|_| TaskError::Failed("this member is shutting down".into()))?;
     let handlers = states.iter().filter_map(Existing::of);
     Ok(handlers
         .map(|handler| ((handler.spec.topic.clone(), handler.spec.id.clone()), handler))
