@@ -15,6 +15,7 @@ pub mod backup;
 pub mod crashes;
 mod database;
 pub mod disk_health;
+mod error;
 mod file_permissions;
 pub mod files;
 mod identity;
@@ -26,8 +27,9 @@ mod table;
 #[cfg(test)]
 mod tests;
 
+pub use error::{DatabaseError, FileError, OpenError, StoreError};
 pub use file_permissions::{FILE_MODE, create_dir};
-pub use identity::IdentityFiles;
+pub use identity::{IdentityError, IdentityFiles};
 pub use journal::{Journal, JournalError, Position};
-pub use open::{OpenError, Store};
-pub use table::{Change, Row, StoreError, Table};
+pub use open::Store;
+pub use table::{Change, Row, Table};

@@ -232,6 +232,7 @@ fn a_damaged_journal_prevents_the_start_or_loses_only_its_torn_end() {
     member.kill();
     let journal = member.data_dir().join("journal");
     let segments = fs::read_dir(&journal).expect("exists").map(|e| e.expect("readable").path());
+    let segments = segments.filter(|path| path.extension().is_some_and(|end| end == "segment"));
     let file = segments.max().expect("a segment");
     let whole = fs::read(&file).expect("readable");
     let end = whole.iter().rposition(|b| *b != 0).expect("not empty");
@@ -249,4 +250,32 @@ fn a_damaged_journal_prevents_the_start_or_loses_only_its_torn_end() {
     let last = whole.windows(4).rposition(|four| four == b"KJF1").expect("a frame");
     fs::write(&file, &whole[..last]).expect("writable");
     refuses(&mut member, "a file that ends between two records");
+}
+
+#[test]
+fn a_deleted_file_is_mentioned_in_the_log() {
+    for (file, warning) in [
+        ("kapacitor.redb", "the database is missing"),
+        ("journal", "the journal is missing"),
+        ("journal/0000000000000001.segment", "a segment of the journal is missing"),
+        ("journal/0000000000000002.segment", "a segment of the journal is missing"),
+    ] {
+        let mut member = Member::start();
+        member.define("every", EVERY);
+        // Each start begins a segment.
+        for host in ["a", "b"] {
+            member.kill();
+            member.run();
+            member.write(&format!("cpu,host={host} value=99")).expect("accepted");
+            until("the event is saved", || {
+                let events = member.events("cpu")?;
+                if events.contains_key(host) { Ok(()) } else { Err(format!("{events:?}")) }
+            });
+        }
+        member.kill();
+        assert!(!member.log().contains("is missing"), "{}", member.log());
+        fs::rename(member.data_dir().join(file), member.directory().join("away")).expect(file);
+        member.run();
+        member.wait_for_log(warning);
+    }
 }

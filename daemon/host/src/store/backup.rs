@@ -1,16 +1,19 @@
-//! Reads a backup while the member runs. [`super::Store::back_up`] writes one.
+//! Reads and writes backups while the member runs.
 
 use std::fs::{self, File};
 use std::io;
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::PathBuf;
+use std::sync::Arc;
 
+use redb::StorageBackend;
+use redb::backends::InMemoryBackend;
 use serde::de::DeserializeOwned;
 
 use super::database::Database;
+use super::error::{DatabaseError, StoreError};
 use super::file_permissions::FILE_MODE;
-use super::open::OpenError;
-use super::table::{Row, StoreError, Table, decode};
+use super::table::{Row, Table, decode};
 
 /// A temporary file that receives a backup. Dropping it deletes the file.
 pub struct Upload(PathBuf);
@@ -23,14 +26,10 @@ impl Upload {
         Ok((Self(path), file))
     }
 
-    /// Verifies the whole file. The error is the reason why it is not a usable backup.
-    pub fn open(self) -> Result<Backup, String> {
+    /// Verifies the whole file.
+    pub fn open(self) -> Result<Backup, DatabaseError> {
         // The open database keeps the data after the file is deleted.
-        Database::open(&self.0).map(Backup).map_err(|error| match error {
-            OpenError::Database { reason, .. } => reason,
-            OpenError::TooNew { .. } => "it was written by a newer release".to_owned(),
-            other => other.to_string(),
-        })
+        Database::open(&self.0).map(Backup)
     }
 }
 
@@ -52,5 +51,39 @@ impl Backup {
     /// All definitions of a table.
     pub fn list<V: DeserializeOwned>(&self, table: Table<V>) -> Result<Vec<V>, StoreError> {
         self.rows(table.name)?.iter().map(|(key, value)| decode(table, key, value)).collect()
+    }
+}
+
+/// The file of a new backup. It is kept in memory, so that a full disk does not prevent a backup.
+#[derive(Clone, Debug, Default)]
+pub(super) struct MemoryFile(Arc<InMemoryBackend>);
+
+impl MemoryFile {
+    pub(super) fn to_vec(&self) -> io::Result<Vec<u8>> {
+        let mut bytes = vec![0; self.len()? as usize];
+        self.read(0, &mut bytes)?;
+        Ok(bytes)
+    }
+}
+
+impl StorageBackend for MemoryFile {
+    fn len(&self) -> io::Result<u64> {
+        self.0.len()
+    }
+
+    fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
+        StorageBackend::read(&*self.0, offset, out)
+    }
+
+    fn set_len(&self, len: u64) -> io::Result<()> {
+        self.0.set_len(len)
+    }
+
+    fn sync_data(&self) -> io::Result<()> {
+        Ok(())
+    }
+
+    fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
+        StorageBackend::write(&*self.0, offset, data)
     }
 }

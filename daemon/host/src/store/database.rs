@@ -12,10 +12,10 @@ use redb::{
     ReadableTableMetadata as _, TableDefinition, TableError, TableHandle as _,
 };
 
+use super::backup::MemoryFile;
+use super::error::{DatabaseError, StoreError};
 use super::file_permissions;
-use super::journal::Record;
-use super::open::OpenError;
-use super::table::{Change, Row, StoreError};
+use super::table::{Change, Row};
 use crate::system::logging::QUIET_THREAD;
 use crate::system::panics;
 
@@ -30,9 +30,8 @@ const META: &str = "meta";
 const SCHEMA_KEY: &[u8] = b"schema";
 /// The journal's position at the last clean shutdown.
 const JOURNAL_KEY: &[u8] = b"journal";
-
-/// The table that holds the journal in a backup.
-const SAVED_JOURNAL: &str = "saved-journal";
+/// Marks a backup, until a member has adopted it.
+const BACKUP_KEY: &[u8] = b"backup";
 
 /// Page cache size. Definitions are small and rarely read.
 const CACHE_BYTES: usize = 512 * 1024;
@@ -49,8 +48,7 @@ pub(super) struct Database {
 
 impl Database {
     /// Opens or creates the file.
-    pub(super) fn open(path: &Path) -> Result<Self, OpenError> {
-        let failed = |reason: String| OpenError::Database { path: path.to_owned(), reason };
+    pub(super) fn open(path: &Path) -> Result<Self, DatabaseError> {
         let existed = path.exists();
         if existed {
             // A restored backup may be world-readable. This fails harmlessly if another user owns
@@ -58,17 +56,12 @@ impl Database {
             let _ =
                 std::fs::set_permissions(path, Permissions::from_mode(file_permissions::FILE_MODE));
         }
-        let redb = if existed { open_checked(path) } else { create(path) }.map_err(failed)?;
-        let database = Self { path: path.to_owned(), open: Mutex::new(Some(Arc::new(redb))) };
-        let meta = database.rows(META).map_err(|e| failed(e.to_string()))?;
-        let stored = |key: &[u8]| meta.iter().find(|(k, _)| k == key).map(|(_, v)| number(v));
-        match stored(SCHEMA_KEY) {
-            Some(SCHEMA) => Ok(database),
-            Some(version @ ..SCHEMA) => Err(failed(format!(
-                "its data version is {version}, but this release reads {SCHEMA}"
-            ))),
-            Some(version) => Err(OpenError::TooNew { path: path.to_owned(), version }),
-            None => Err(failed("it is not a kapacitord database".to_owned())),
+        let redb = if existed { open_checked(path)? } else { create(path)? };
+        match read_row(&redb, META, SCHEMA_KEY)?.as_deref().map(number) {
+            Some(SCHEMA) => Ok(Self { path: path.to_owned(), open: Some(Arc::new(redb)).into() }),
+            Some(version @ ..SCHEMA) => Err(DatabaseError::TooOld { version }),
+            Some(version) => Err(DatabaseError::TooNew { version }),
+            None => Err(DatabaseError::Foreign),
         }
     }
 
@@ -104,14 +97,7 @@ impl Database {
     }
 
     pub(super) fn row(&self, table: &str, key: &[u8]) -> Result<Option<Vec<u8>>, StoreError> {
-        self.read(|redb| {
-            let read = redb.begin_read()?;
-            let table = match read.open_table(Bytes::new(table)) {
-                Err(TableError::TableDoesNotExist(_)) => return Ok(None),
-                other => other?,
-            };
-            Ok(table.get(key)?.map(|value| value.value().to_vec()))
-        })
+        self.read(|redb| read_row(redb, table, key))
     }
 
     /// Names of the tables that have been written to.
@@ -123,13 +109,14 @@ impl Database {
         })
     }
 
-    /// Writes a consistent copy to a new file, with the journal records in an extra table.
-    pub(super) fn copy_to(&self, path: &Path, journal: &[Record]) -> Result<(), StoreError> {
+    /// Returns the bytes of a consistent copy, which is marked as a backup.
+    pub(super) fn back_up(&self) -> Result<Vec<u8>, StoreError> {
         self.read(|redb| {
             let from = redb.begin_read()?;
-            let copy = Redb::builder().set_cache_size(CACHE_BYTES).create(path)?;
-            let mut to = copy.begin_write()?;
-            to.set_durability(Durability::Immediate)?;
+            let file = MemoryFile::default();
+            let copy =
+                Redb::builder().set_cache_size(CACHE_BYTES).create_with_backend(file.clone())?;
+            let to = copy.begin_write()?;
             for handle in from.list_tables()? {
                 let name = handle.name().to_owned();
                 let mut table = to.open_table(Bytes::new(&name))?;
@@ -138,41 +125,22 @@ impl Database {
                     table.insert(key.value(), value.value())?;
                 }
             }
-            {
-                let mut table = to.open_table(Bytes::new(SAVED_JOURNAL))?;
-                for (n, (kind, record)) in journal.iter().enumerate() {
-                    let value = [&[*kind], record.as_slice()].concat();
-                    table.insert((n as u64).to_be_bytes().as_slice(), value.as_slice())?;
-                }
-                // A restored journal starts counting from the beginning.
-                let position = 0u64.to_le_bytes();
-                to.open_table(Bytes::new(META))?.insert(JOURNAL_KEY, position.as_slice())?;
-            }
             to.commit()?;
+            // A backup has no journal.
+            write_once(&copy, &[put_meta(BACKUP_KEY, 1), put_meta(JOURNAL_KEY, 0)])?;
             copy.close()?;
-            Ok(())
+            Ok(file.to_vec()?)
         })
     }
 
-    /// The journal records of a restored backup, unless they have already been unpacked.
-    pub(super) fn saved_journal(&self) -> Result<Option<Vec<Record>>, StoreError> {
-        if !self.tables()?.iter().any(|table| table == SAVED_JOURNAL) {
-            return Ok(None);
-        }
-        let rows = self.rows(SAVED_JOURNAL)?.into_iter();
-        let record =
-            |(_, value): Row| value.split_first().map(|(kind, rest)| (*kind, rest.to_vec()));
-        Ok(Some(rows.filter_map(record).collect()))
+    pub(super) fn is_backup(&self) -> Result<bool, StoreError> {
+        Ok(self.row(META, BACKUP_KEY)?.is_some())
     }
 
-    /// Deletes the backup's journal records after they have been unpacked.
-    pub(super) fn forget_saved_journal(&self) -> Result<(), StoreError> {
-        let deleted = self.with(|redb| {
-            let write = redb.begin_write()?;
-            write.delete_table(Bytes::new(SAVED_JOURNAL))?;
-            Ok(write.commit()?)
-        });
-        deleted.map_err(StoreError::Write)
+    /// Makes `changes` and removes the mark of a backup, in one commit.
+    pub(super) fn adopt_backup(&self, changes: &[Change]) -> Result<(), StoreError> {
+        let unmark = Change::Delete { table: META, key: BACKUP_KEY.to_vec() };
+        self.write(&[changes, &[unmark]].concat())
     }
 
     /// The journal's position at the last clean shutdown.
@@ -198,7 +166,7 @@ impl Database {
 
     /// Runs `call` on the database. After an I/O error redb rejects everything, so the next call
     /// reopens the file.
-    fn with<T>(&self, call: impl Fn(&Redb) -> Result<T, redb::Error>) -> Result<T, String> {
+    fn with<T>(&self, call: impl Fn(&Redb) -> Result<T, redb::Error>) -> Result<T, DatabaseError> {
         let redb = match &mut *self.open.lock() {
             Some(redb) => redb.clone(),
             closed => closed.insert(Arc::new(open_checked(&self.path)?)).clone(),
@@ -208,8 +176,17 @@ impl Database {
         if let Err(redb::Error::Io(_) | redb::Error::PreviousIo) = result {
             self.open.lock().take();
         }
-        result.map_err(|e| e.to_string())
+        Ok(result?)
     }
+}
+
+fn read_row(redb: &Redb, table: &str, key: &[u8]) -> Result<Option<Vec<u8>>, redb::Error> {
+    let read = redb.begin_read()?;
+    let table = match read.open_table(Bytes::new(table)) {
+        Err(TableError::TableDoesNotExist(_)) => return Ok(None),
+        other => other?,
+    };
+    Ok(table.get(key)?.map(|value| value.value().to_vec()))
 }
 
 fn write_once(redb: &Redb, changes: &[Change]) -> Result<(), redb::Error> {
@@ -238,56 +215,51 @@ fn number(bytes: &[u8]) -> u64 {
 }
 
 /// Creates the file atomically.
-fn create(path: &Path) -> Result<Redb, String> {
+fn create(path: &Path) -> Result<Redb, redb::Error> {
     let temporary = path.with_extension("redb.tmp");
-    let write_file = || -> Result<(), redb::Error> {
-        match std::fs::remove_file(&temporary) {
-            Err(e) if e.kind() != std::io::ErrorKind::NotFound => return Err(e.into()),
-            _ => {}
-        }
-        OpenOptions::new()
-            .write(true)
-            .create_new(true)
-            .mode(file_permissions::FILE_MODE)
-            .open(&temporary)?;
-        let redb = Redb::builder().set_cache_size(CACHE_BYTES).create(&temporary)?;
-        write_once(&redb, &[put_meta(SCHEMA_KEY, SCHEMA)])?;
-        redb.close()?;
-        std::fs::rename(&temporary, path)?;
-        let dir = path.parent().filter(|p| !p.as_os_str().is_empty()).unwrap_or(Path::new("."));
-        std::fs::File::open(dir)?.sync_all()?;
-        Ok(())
-    };
-    write_file().map_err(|e| e.to_string())?;
-    open_file(path, false).map_err(|e| e.to_string())
+    match std::fs::remove_file(&temporary) {
+        Err(e) if e.kind() != std::io::ErrorKind::NotFound => return Err(e.into()),
+        _ => {}
+    }
+    OpenOptions::new()
+        .write(true)
+        .create_new(true)
+        .mode(file_permissions::FILE_MODE)
+        .open(&temporary)?;
+    let redb = Redb::builder().set_cache_size(CACHE_BYTES).create(&temporary)?;
+    write_once(&redb, &[put_meta(SCHEMA_KEY, SCHEMA)])?;
+    redb.close()?;
+
+    std::fs::rename(&temporary, path)?;
+    let dir = path.parent().filter(|p| !p.as_os_str().is_empty()).unwrap_or(Path::new("."));
+    std::fs::File::open(dir)?.sync_all()?;
+    open_file(path, false)
 }
 
 /// Opens an existing file after verifying every page and row. Definitions are few, and a flipped
 /// bit must not silently change a task. redb may panic on corrupt data, so this runs on a separate
 /// thread whose panics are caught.
-fn open_checked(path: &Path) -> Result<Redb, String> {
+fn open_checked(path: &Path) -> Result<Redb, DatabaseError> {
     let owned = path.to_owned();
     let verify = move || {
-        let size = std::fs::metadata(&owned).map_err(|e| e.to_string())?.len();
-        if size == 0 {
-            return Err("it is empty".to_owned());
+        if std::fs::metadata(&owned)?.len() == 0 {
+            return Err(DatabaseError::Empty);
         }
         if is_bolt(&owned) {
-            return Err("it is a BoltDB file from the original Kapacitor".to_owned());
+            return Err(DatabaseError::Bolt);
         }
-        let redb = open_file(&owned, true).map_err(|e| e.to_string())?;
-        read_through(&redb).map_err(|e| e.to_string())?;
+        let redb = open_file(&owned, true)?;
+        read_through(&redb)?;
         Ok(redb)
     };
     let thread = std::thread::Builder::new()
         .name(QUIET_THREAD.to_owned())
-        .spawn(|| panics::catch(verify).ok());
-    let opened = thread.map_err(|e| e.to_string())?.join().ok().flatten();
-    opened.unwrap_or_else(|| Err("it is corrupt".to_owned()))
+        .spawn(|| panics::catch(verify).ok())?;
+    thread.join().ok().flatten().unwrap_or(Err(DatabaseError::Corrupt))
 }
 
-fn open_file(path: &Path, check: bool) -> Result<Redb, redb::DatabaseError> {
-    Redb::builder().set_cache_size(CACHE_BYTES).set_check_integrity_on_open(check).open(path)
+fn open_file(path: &Path, check: bool) -> Result<Redb, redb::Error> {
+    Ok(Redb::builder().set_cache_size(CACHE_BYTES).set_check_integrity_on_open(check).open(path)?)
 }
 
 /// Reads every row once.

@@ -6,12 +6,12 @@
 
 use std::path::{Path, PathBuf};
 
-use anyhow::{Context as _, Result, anyhow};
 use base64::Engine as _;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
 use gossip::Key;
 use model::{ClusterId, MemberId};
 
+use super::error::FileError;
 use super::files::{read_if_there, write_whole};
 use crate::config::keys::read_cluster_keys;
 use crate::system::logging::Secret;
@@ -26,6 +26,23 @@ const TOKEN_BYTES: usize = 32;
 /// Larger than any valid file.
 const READ_LIMIT: u64 = 1024;
 
+#[derive(Debug, thiserror::Error)]
+pub enum IdentityError {
+    #[error(transparent)]
+    File(#[from] FileError),
+    #[error(
+        "invalid UUID {content:?} in {}: correct the id, or remove the file to generate a new one",
+        path.display()
+    )]
+    InvalidId { path: PathBuf, content: String },
+    #[error("{0}; remove the file to generate a new key")]
+    InvalidKey(String),
+    #[error("failed to get random bytes from the system: {0}")]
+    Random(getrandom::Error),
+}
+
+type Result<T> = std::result::Result<T, IdentityError>;
+
 /// The identity files of one data directory.
 #[derive(Clone, Debug)]
 pub struct IdentityFiles {
@@ -35,6 +52,11 @@ pub struct IdentityFiles {
 impl IdentityFiles {
     pub(super) fn new(dir: &Path) -> Self {
         Self { dir: dir.to_owned() }
+    }
+
+    /// True if a member has run here. The original writes the ids, too, but no key.
+    pub(super) fn were_written(&self) -> bool {
+        self.dir.join(CLUSTER_KEY).exists()
     }
 
     /// The id in `server.id`, if the file exists.
@@ -50,11 +72,10 @@ impl IdentityFiles {
     /// The key in `cluster.key`, if the file exists. The format is that of `[cluster] keys-file`.
     pub fn key(&self) -> Result<Option<Key>> {
         let path = self.dir.join(CLUSTER_KEY);
-        if !path.exists() {
+        if self.read_text(CLUSTER_KEY)?.is_none() {
             return Ok(None);
         }
-        let keys = read_cluster_keys(&path)
-            .map_err(|e| anyhow!("{e}; remove the file to generate a new key"))?;
+        let keys = read_cluster_keys(&path).map_err(IdentityError::InvalidKey)?;
         Ok(keys.first().map(|key| Key::new(*key.expose())))
     }
 
@@ -81,7 +102,7 @@ impl IdentityFiles {
             return Ok(Secret::new(text.trim()));
         }
         let mut bytes = [0; TOKEN_BYTES];
-        getrandom::fill(&mut bytes).ok().context("failed to get random bytes from the system")?;
+        getrandom::fill(&mut bytes).map_err(IdentityError::Random)?;
         let token = URL_SAFE_NO_PAD.encode(bytes);
         self.write_text(ADMIN_TOKEN, &format!("{token}\n"))?;
         Ok(Secret::new(token))
@@ -89,25 +110,19 @@ impl IdentityFiles {
 
     fn read<T: std::str::FromStr>(&self, name: &str) -> Result<Option<T>> {
         let Some(text) = self.read_text(name)? else { return Ok(None) };
-        let id = text.trim().parse().ok().with_context(|| {
-let path = self.dir.join(name);
-let content = &text[..text.floor_char_boundary(64)];
-format!(
-                "invalid UUID {content:?} in {}: correct the id, or remove the file to generate a new one",
-path.display())
-});
-        id.map(Some)
+        text.trim().parse().map(Some).map_err(|_| IdentityError::InvalidId {
+            path: self.dir.join(name),
+            content: text[..text.floor_char_boundary(64)].to_owned(),
+        })
     }
 
     fn read_text(&self, name: &str) -> Result<Option<String>> {
         let path = self.dir.join(name);
-        read_if_there(&path, READ_LIMIT)
-            .map_err(|e| anyhow!("failed to read {}: {e}", path.display()))
+        Ok(read_if_there(&path, READ_LIMIT).map_err(FileError::of("read", &path))?)
     }
 
     fn write_text(&self, name: &str, text: &str) -> Result<()> {
         let path = self.dir.join(name);
-        write_whole(&path, text.as_bytes())
-            .map_err(|e| anyhow!("failed to write {}: {e}", path.display()))
+        Ok(write_whole(&path, text.as_bytes()).map_err(FileError::of("write", &path))?)
     }
 }

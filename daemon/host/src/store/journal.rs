@@ -8,6 +8,7 @@
 //! caller has rewritten their live records ([`Journal::oldest`], [`Journal::drop_through`]).
 
 mod format;
+mod range;
 mod recover;
 mod segment;
 
@@ -19,9 +20,12 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 
+pub use format::Damage;
 use format::{HEADER, encode_frame, encode_record, frame_size};
 use parking_lot::{Mutex, MutexGuard};
 use segment::Segment;
+
+use super::error::{FileError, REBUILD};
 
 /// Largest record, in bytes.
 pub const RECORD_LIMIT: usize = 16 * 1024 * 1024;
@@ -29,8 +33,9 @@ pub const RECORD_LIMIT: usize = 16 * 1024 * 1024;
 /// The size of a segment, unless a single append needs more.
 pub const SEGMENT_BYTES: u64 = 8 * 1024 * 1024;
 
-/// Attempts to read a segment during concurrent writes, before it counts as damaged.
-const MAX_READS: u32 = 5;
+/// The consequence of missing records, for the log.
+pub(super) const LOST: &str =
+    "levels and pending alerts may be lost, unless other members have them";
 
 /// The sequence number of a record. The first record is 1.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -43,26 +48,28 @@ pub struct SegmentId(pub u64);
 /// A record: its kind and bytes.
 pub type Record = (u8, Vec<u8>);
 
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[derive(Debug, thiserror::Error)]
 pub enum JournalError {
     #[error("failed to write the journal: {0}")]
-    Write(String),
+    Write(io::Error),
     #[error("failed to write the journal: a record of {0} bytes is larger than {RECORD_LIMIT}")]
     TooLarge(usize),
-    #[error("failed to read the journal: {0}")]
-    Read(String),
+    #[error(transparent)]
+    File(#[from] FileError),
+    #[error("failed to read {}: {damage}", file.display())]
+    Damaged { file: PathBuf, damage: Damage },
 }
 
 #[derive(Debug, thiserror::Error)]
 pub enum OpenJournalError {
-    #[error("failed to open the journal in {}: {source}", dir.display())]
-    Io { dir: PathBuf, source: io::Error },
+    #[error(transparent)]
+    File(#[from] FileError),
     #[error(
-        "the journal is damaged: {}: {reason}. Restore the data directory from a backup; or move {} \
-         away to start without its events (tasks, handlers and identity are kept)",
+        "the journal is damaged: {}: {damage}. {REBUILD}; or move {} away to start without its \
+         events (tasks, handlers and identity are kept)",
         file.display(), dir.display()
     )]
-    Damaged { dir: PathBuf, file: PathBuf, reason: String },
+    Damaged { dir: PathBuf, file: PathBuf, damage: Damage },
 }
 
 #[derive(Debug)]
@@ -95,9 +102,9 @@ impl Journal {
         segment_bytes: u64,
         replay: &mut dyn FnMut(Position, u8, &[u8]),
     ) -> Result<Self, OpenJournalError> {
-        let io = |source| OpenJournalError::Io { dir: dir.to_owned(), source };
+        let io = FileError::of("create the journal in", dir);
         if !dir.is_dir() {
-            super::file_permissions::create_dir(dir).map_err(io)?;
+            super::file_permissions::create_dir(dir).map_err(&io)?;
             dir.parent().map_or(Ok(()), segment::sync_dir).map_err(io)?;
         }
         Ok(Self {
@@ -142,7 +149,7 @@ impl Journal {
         let mut segments = self.lock();
         if count > 0 {
             let result = self.write(&mut segments, count, &body, written);
-            result.map_err(|e| JournalError::Write(e.to_string()))?;
+            result.map_err(JournalError::Write)?;
         }
         Ok(segments.last())
     }
@@ -167,6 +174,7 @@ impl Journal {
             if let Some(full) = segments.current.replace(new) {
                 segments.sealed.push_back(full.id);
             }
+            range::save(&self.dir, segments);
         }
         let current = segments.current.as_mut().expect("made above");
         let mut frame = Vec::with_capacity(bytes);
@@ -208,50 +216,11 @@ impl Journal {
     pub fn oldest(&self) -> Result<Option<(SegmentId, Vec<Record>)>, JournalError> {
         let Some(id) = self.sealed().first().copied() else { return Ok(None) };
         let path = segment::path(&self.dir, id);
-        let read =
-            |e: &dyn std::fmt::Display| JournalError::Read(format!("{}: {e}", path.display()));
-        let bytes = std::fs::read(&path).map_err(|e| read(&e))?;
+        let bytes = std::fs::read(&path).map_err(FileError::of("read", &path))?;
         let mut records = Vec::new();
         format::scan(&bytes, &mut |_, kind, record| records.push((kind, record.to_vec())))
-            .map_err(|e| read(&e))?;
+            .map_err(|damage| JournalError::Damaged { file: path, damage })?;
         Ok(Some((id, records)))
-    }
-
-    /// Reads all records in order while writes continue. A record that is rewritten meanwhile may
-    /// appear twice.
-    pub fn read_all(&self, take: &mut dyn FnMut(u8, &[u8])) -> Result<(), JournalError> {
-        let failed = |e: &dyn std::fmt::Display| JournalError::Read(e.to_string());
-        let mut last = SegmentId(0);
-        loop {
-            let ids = segment::list(&self.dir).map_err(|e| failed(&e))?;
-            let Some(id) = ids.into_iter().find(|id| *id > last) else { return Ok(()) };
-            last = id;
-            let records = self.records_of(id).map_err(|e| failed(&e))?;
-            for (kind, record) in &records {
-                take(*kind, record);
-            }
-        }
-    }
-
-    /// Reads a segment that may be active. Returns no records if it has been deleted.
-    fn records_of(&self, id: SegmentId) -> io::Result<Vec<Record>> {
-        let mut tries = 0;
-        loop {
-            let bytes = match std::fs::read(segment::path(&self.dir, id)) {
-                Err(e) if e.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
-                read => read?,
-            };
-            let mut records = Vec::new();
-            let found =
-                format::scan(&bytes, &mut |_, kind, record| records.push((kind, record.to_vec())));
-            tries += 1;
-            match found {
-                Ok(_) => return Ok(records),
-                // Two commits during the read can make the first one look damaged.
-                Err(_) if tries < MAX_READS => {}
-                Err(damage) => return Err(io::Error::other(damage)),
-            }
-        }
     }
 
     /// Deletes the sealed segments up to `id`. The newest segment on disk is kept, because it
@@ -260,10 +229,9 @@ impl Journal {
         let mut segments = self.lock();
         while let Some(first) = segments.droppable().filter(|first| *first <= id) {
             let path = segment::path(&self.dir, first);
-            std::fs::remove_file(&path).map_err(|e| {
-                JournalError::Write(format!("failed to delete {}: {e}", path.display()))
-            })?;
+            std::fs::remove_file(&path).map_err(FileError::of("delete", &path))?;
             segments.sealed.pop_front();
+            range::save(&self.dir, &segments);
         }
         Ok(())
     }

@@ -5,18 +5,19 @@ use std::io::{Read as _, Write as _};
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::Path;
 
+use super::error::{FileError, OpenError};
 use super::file_permissions::FILE_MODE;
-use super::open::OpenError;
 
 /// The lock file, which contains the id of the owning process.
 const NAME: &str = "lock";
 
 /// Locks the directory until the returned file is closed or the process ends.
 pub(super) fn lock(dir: &Path) -> Result<File, OpenError> {
-    let failed = |source| OpenError::DataDir { dir: dir.to_owned(), source };
+    let path = dir.join(NAME);
+    let failed = FileError::of("lock", &path);
     let mut options = OpenOptions::new();
     options.read(true).write(true).create(true).truncate(false).mode(FILE_MODE);
-    let mut file = options.open(dir.join(NAME)).map_err(failed)?;
+    let mut file = options.open(&path).map_err(&failed)?;
     match file.try_lock() {
         Ok(()) => {}
         Err(TryLockError::WouldBlock) => {
@@ -24,7 +25,7 @@ pub(super) fn lock(dir: &Path) -> Result<File, OpenError> {
             let _ = (&mut file).take(32).read_to_string(&mut text);
             return Err(OpenError::InUse { dir: dir.to_owned(), pid: text.trim().parse().ok() });
         }
-        Err(TryLockError::Error(e)) => return Err(failed(e)),
+        Err(TryLockError::Error(e)) => return Err(failed(e).into()),
     }
     // The id is only for the error above, so a full disk must not fail the start here.
     let _ = file.set_len(0).and_then(|()| writeln!(file, "{}", std::process::id()));

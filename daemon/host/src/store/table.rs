@@ -5,6 +5,8 @@ use std::marker::PhantomData;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
+use super::error::StoreError;
+
 /// A table of `V` values, stored as JSON under text keys. Adding a field with a default to `V` is
 /// compatible. For other changes, see `docs/formats.md`.
 #[derive(Debug)]
@@ -39,10 +41,10 @@ pub enum Change {
 impl Change {
     /// Puts a definition under `key`.
     pub fn put<V: Serialize>(table: Table<V>, key: &str, value: &V) -> Result<Self, StoreError> {
-        let value = serde_json::to_vec(value).map_err(|e| StoreError::Row {
+        let value = serde_json::to_vec(value).map_err(|error| StoreError::Row {
             table: table.name,
             key: key.to_owned(),
-            why: e.to_string(),
+            error,
         })?;
         Ok(Self::Put { table: table.name, key: key.as_bytes().to_vec(), value })
     }
@@ -58,20 +60,9 @@ pub(super) fn decode<V: DeserializeOwned>(
     key: &[u8],
     value: &[u8],
 ) -> Result<V, StoreError> {
-    serde_json::from_slice(value).map_err(|e| StoreError::Row {
+    serde_json::from_slice(value).map_err(|error| StoreError::Row {
         table: table.name,
         key: String::from_utf8_lossy(key).into_owned(),
-        why: e.to_string(),
+        error,
     })
-}
-
-/// A failed database call. The call had no effect.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum StoreError {
-    #[error("failed to write the database: {0}")]
-    Write(String),
-    #[error("failed to read the database: {0}")]
-    Read(String),
-    #[error("failed to read {table} {key:?}: {why}")]
-    Row { table: &'static str, key: String, why: String },
 }

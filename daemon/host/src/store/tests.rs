@@ -1,6 +1,5 @@
 //! The store on a real directory: restarts, damage, a second process.
 
-use std::io::Seek as _;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
@@ -40,11 +39,14 @@ fn definitions_survive_a_restart_and_a_crash() {
     store.delete(TASKS, "c").expect("deleted");
     store.close().expect("closed");
     let store = open(&dir).expect("opened");
-    assert_eq!(store.list(TASKS), Ok(vec![("a".into(), task("one")), ("b".into(), task("two"))]));
-    assert_eq!(store.get(TASKS, "b"), Ok(Some(task("two"))));
-    assert_eq!(store.get(TASKS, "c"), Ok(None));
-    assert_eq!(store.tables(), Ok(vec!["tasks".to_owned()]));
-    assert_eq!(store.list(Table::<Task>::new("none")), Ok(vec![]));
+    assert_eq!(
+        store.list(TASKS).expect("read"),
+        vec![("a".into(), task("one")), ("b".into(), task("two"))]
+    );
+    assert_eq!(store.get(TASKS, "b").expect("read"), Some(task("two")));
+    assert_eq!(store.get(TASKS, "c").expect("read"), None);
+    assert_eq!(store.tables().expect("read"), vec!["tasks".to_owned()]);
+    assert_eq!(store.list(Table::<Task>::new("none")).expect("read"), vec![]);
     // Not closed, so the next start checks the file as it would after a crash.
     drop(store);
     assert_eq!(open(&dir).expect("checked").list(TASKS).expect("read").len(), 2);
@@ -67,7 +69,7 @@ fn a_second_daemon_on_the_same_directory_is_refused() {
 fn the_data_directory_is_made_but_not_its_parents() {
     let keep = tempfile::tempdir().expect("temp dir");
     let error = open(&keep.path().join("a/b")).expect_err("no parent");
-    assert!(matches!(error, OpenError::DataDir { .. }), "{error}");
+    assert!(matches!(error, OpenError::File(_)), "{error}");
 }
 
 #[test]
@@ -84,16 +86,13 @@ fn a_truncated_or_corrupt_database_is_an_error_that_says_how_to_restore() {
         std::fs::write(&path, bytes).expect("written");
         match open(&dir) {
             Ok(store) => {
-                let tasks = store.list(TASKS).map(|t| t.len());
-                assert!(may_open && tasks == Ok(200), "{what}: opened with {tasks:?}");
+                let tasks = store.list(TASKS).map(|t| t.len()).ok();
+                assert!(may_open && tasks == Some(200), "{what}: opened with {tasks:?}");
                 store.close().expect("closed");
             }
             Err(e) => {
                 let text = e.to_string();
-                assert!(
-                    text.contains("Restore the data directory from a backup"),
-                    "{what}: {text}"
-                );
+                assert!(text.contains("Rebuild the member from a backup"), "{what}: {text}");
             }
         }
     };
@@ -150,8 +149,8 @@ fn changes_of_one_call_are_made_together() {
     store
         .write(&[row("roster", b""), row("specs", b"\x00\xff"), Change::delete(TASKS, "none")])
         .expect("stored");
-    assert_eq!(store.rows("roster"), Ok(vec![(vec![], b"v".to_vec())]));
-    assert_eq!(store.rows("specs"), Ok(vec![(vec![0, 255], b"v".to_vec())]));
+    assert_eq!(store.rows("roster").expect("read"), vec![(vec![], b"v".to_vec())]);
+    assert_eq!(store.rows("specs").expect("read"), vec![(vec![0, 255], b"v".to_vec())]);
 }
 
 #[test]
@@ -220,37 +219,36 @@ fn a_start_that_cannot_save_its_identity_fails() {
 }
 
 #[test]
-fn a_backup_of_a_running_member_brings_definitions_and_journal_back() {
+fn a_backup_brings_the_rows_back_and_replaces_the_journal() {
     let (_keep, dir) = data_dir();
     let store = open(&dir).expect("created");
     store.put(TASKS, "a", &task("one")).expect("stored");
-    let write = |store: &Store, text: &str| {
-        store.journal().append([(7, text.as_bytes())]).expect("written");
-    };
-    (0..1000).for_each(|n| write(&store, &n.to_string()));
-    let mut backup = store.back_up().expect("made");
-    write(&store, "later");
+    store.journal().append([(7, &b"pending"[..])]).expect("written");
+    store.close().expect("closed");
+    let store = open(&dir).expect("opened");
+    let backup = store.back_up().expect("made");
     store.put(TASKS, "b", &task("later")).expect("stored");
+    assert!(!store.is_backup().expect("read"));
     store.close().expect("closed");
 
     // Restore onto a new disk, and over existing data.
     let (_keep, fresh) = data_dir();
     std::fs::create_dir(&fresh).expect("made");
     for dir in [&fresh, &dir] {
-        backup.rewind().expect("at its start");
-        let mut file = std::fs::File::create(dir.join("kapacitor.redb")).expect("created");
-        std::io::copy(&mut backup, &mut file).expect("copied");
-        for start in 0..2 {
-            let mut journal = Vec::new();
-            let mut replay = |_, kind, record: &[u8]| {
-                journal.push((kind, String::from_utf8_lossy(record).into_owned()));
-            };
-            let store = Store::open(dir, &dir.join("kapacitor.redb"), &mut replay).expect("opened");
-            assert_eq!(store.list(TASKS), Ok(vec![("a".into(), task("one"))]));
-            assert_eq!(store.tables(), Ok(vec!["tasks".to_owned()]));
-            assert_eq!(journal.len(), 1000, "start {start}");
-            assert_eq!(journal[999], (7, "999".to_owned()));
-            store.close().expect("closed");
-        }
+        std::fs::write(dir.join("kapacitor.redb"), &backup).expect("written");
+        let store = open(dir).expect("opened");
+        assert_eq!(store.list(TASKS).expect("read"), [("a".into(), task("one"))]);
+        assert_eq!(store.journal().position(), Position(0));
+        drop(store);
+
+        let store = open(dir).expect("opened after a crash");
+        assert!(store.is_backup().expect("read"));
+        store.adopt_backup(&[]).expect("adopted");
+        store.journal().append([(7, &b"new"[..])]).expect("written");
+        drop(store);
+
+        let store = open(dir).expect("opened");
+        assert!(!store.is_backup().expect("read"));
+        assert_eq!(store.journal().position(), Position(1));
     }
 }

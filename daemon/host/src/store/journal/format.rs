@@ -45,7 +45,7 @@ pub(super) struct SegmentHeader {
 
 /// Corruption that a crash cannot explain.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub(super) enum Damage {
+pub enum Damage {
     #[error("its header is damaged")]
     Header,
     #[error("byte {0}: the record is damaged, and later ones follow it")]
@@ -54,6 +54,14 @@ pub(super) enum Damage {
     Cut(usize),
     #[error("byte {0}: records {1} to {2} are missing")]
     Missing(usize, u64, u64),
+    #[error("its header belongs to segment {0}")]
+    OtherSegment(u64),
+    #[error("the previous segment, {}, is missing", .0.display())]
+    MissingSegment(std::path::PathBuf),
+    #[error(
+        "it starts with record {first}, but the previous segment ends with {previous}: records are missing"
+    )]
+    MissingRecords { first: u64, previous: u64 },
 }
 
 /// The result of scanning a segment.

@@ -4,15 +4,19 @@ use std::collections::VecDeque;
 use std::path::Path;
 
 use super::format::{Damage, decode_header, scan};
-use super::{OpenJournalError, Position, SegmentId, Segments, segment};
+use super::{LOST, OpenJournalError, Position, SegmentId, Segments, range, segment};
+use crate::store::error::FileError;
 
 /// Reads all segments in order and seals them.
 pub(super) fn recover(
     dir: &Path,
     replay: &mut dyn FnMut(Position, u8, &[u8]),
 ) -> Result<Segments, OpenJournalError> {
-    let io = |source| OpenJournalError::Io { dir: dir.to_owned(), source };
-    let ids = segment::list(dir).map_err(io)?;
+    let ids = segment::list(dir).map_err(FileError::of("open the journal in", dir))?;
+    if let Some(id) = range::missing(dir, &ids) {
+        let file = segment::path(dir, id);
+        tracing::warn!(service = "storage", file = %file.display(), "a segment of the journal is missing: {LOST}");
+    }
     let mut found = Segments {
         sealed: VecDeque::new(),
         current: None,
@@ -21,38 +25,31 @@ pub(super) fn recover(
     };
     for id in ids {
         let path = segment::path(dir, id);
-        let damaged = |reason: String| OpenJournalError::Damaged {
-            dir: dir.to_owned(),
-            file: path.clone(),
-            reason,
-        };
-        let bytes = std::fs::read(&path).map_err(io)?;
-        let header = decode_header(&bytes).ok_or_else(|| damaged(Damage::Header.to_string()))?;
+        let damaged =
+            |damage| OpenJournalError::Damaged { dir: dir.to_owned(), file: path.clone(), damage };
+        let bytes = std::fs::read(&path).map_err(FileError::of("read", &path))?;
+        let header = decode_header(&bytes).ok_or_else(|| damaged(Damage::Header))?;
         if header.number != id.0 {
-            return Err(damaged(format!("its header belongs to segment {}", header.number)));
+            return Err(damaged(Damage::OtherSegment(header.number)));
         }
         if let Some(before) = found.sealed.back() {
             if before.0 + 1 != id.0 {
                 let missing = segment::path(dir, SegmentId(before.0 + 1));
-                return Err(damaged(format!(
-                    "the previous segment, {}, is missing",
-                    missing.display()
-                )));
+                return Err(damaged(Damage::MissingSegment(missing)));
             }
             if header.first != found.next.0 {
-                return Err(damaged(format!(
-                    "it starts with record {}, but the previous segment ends with {}: records are missing",
-                    header.first,
-                    found.next.0 - 1
-                )));
+                let previous = found.next.0 - 1;
+                return Err(damaged(Damage::MissingRecords { first: header.first, previous }));
             }
         }
-        let scan = scan(&bytes, replay).map_err(|e| damaged(e.to_string()))?;
+        let scan = scan(&bytes, replay).map_err(damaged)?;
         if !scan.ended {
-            segment::end(&path, id, Position(scan.next), scan.end as u64).map_err(io)?;
+            segment::end(&path, id, Position(scan.next), scan.end as u64)
+                .map_err(FileError::of("write", &path))?;
         }
         found.next = Position(scan.next.max(1));
         found.sealed.push_back(id);
     }
+    range::save(dir, &found);
     Ok(found)
 }

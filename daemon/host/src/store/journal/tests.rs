@@ -38,7 +38,7 @@ fn records_survive_a_restart_in_order_with_their_positions() {
     let (journal, found) = open(&dir);
     assert!(found.is_empty());
     assert_eq!(put(&journal, "a"), Position(1));
-    assert_eq!(journal.append([(2, &b"b"[..]), (3, &b""[..])]), Ok(Position(3)));
+    assert_eq!(journal.append([(2, &b"b"[..]), (3, &b""[..])]).ok(), Some(Position(3)));
     drop(journal);
     let (journal, found) = open(&dir);
     assert_eq!(found, ["1 1 a", "2 2 b", "3 3 "]);
@@ -168,7 +168,7 @@ fn after_an_error_of_the_disk_the_same_call_can_be_made_again() {
     assert!(matches!(again(), Err(JournalError::Write(_))));
     assert_eq!(journal.position(), Position(1));
     full.store(false, Ordering::Relaxed);
-    assert_eq!(again(), Ok(Position(2)));
+    assert_eq!(again().ok(), Some(Position(2)));
     drop(journal);
     assert_eq!(open(&dir).1, ["1 1 before", "2 1 again"]);
 }
@@ -179,6 +179,6 @@ fn a_call_is_refused_as_a_whole() {
     let (journal, _) = open(&dir);
     let large = vec![0; RECORD_LIMIT + 1];
     let refused = journal.append([(1, &b"small"[..]), (1, &large[..])]);
-    assert_eq!(refused, Err(JournalError::TooLarge(RECORD_LIMIT + 1)));
+    assert!(matches!(refused, Err(JournalError::TooLarge(bytes)) if bytes == large.len()));
     assert_eq!(put(&journal, "next"), Position(1));
 }

@@ -1,0 +1,162 @@
+//! The errors of the store. Those that prevent a start say what to do.
+
+use std::fmt;
+use std::io::{self, ErrorKind};
+use std::path::{Path, PathBuf};
+
+use super::database::SCHEMA;
+use super::journal::OpenJournalError;
+
+/// The remedy for a file whose content cannot be used.
+pub(super) const REBUILD: &str = "Rebuild the member from a backup (see docs/backups.md)";
+
+/// An error that prevents a member from using its data directory.
+#[derive(Debug, thiserror::Error)]
+pub enum OpenError {
+    #[error(transparent)]
+    File(#[from] FileError),
+    #[error(
+        "the data directory {} is in use by another kapacitord{}; each needs a separate data_dir",
+        dir.display(), pid.map_or(String::new(), |p| format!(" (process {p})"))
+    )]
+    InUse { dir: PathBuf, pid: Option<u32> },
+    #[error(
+        "failed to open the database {}: {source}. {REBUILD}; or move the file away to start \
+         without tasks, templates and handlers (the identity is kept)",
+        path.display()
+    )]
+    Database { path: PathBuf, source: DatabaseError },
+    #[error(
+        "the database {} was written by a newer release: its data version is {version}, but this \
+         release reads {SCHEMA}. The data is unchanged. Start the newer release again, or restore a \
+         backup from before the upgrade", path.display()
+    )]
+    TooNew { path: PathBuf, version: u64 },
+    #[error(transparent)]
+    Store(#[from] StoreError),
+    #[error(transparent)]
+    Journal(#[from] OpenJournalError),
+    #[error(
+        "the journal in {} ends with record {found}, but the member had written {expected}: its newest \
+         segment was lost or truncated. {REBUILD}; or move the journal away to start without its events",
+        dir.display()
+    )]
+    JournalCut { dir: PathBuf, found: u64, expected: u64 },
+}
+
+impl OpenError {
+    /// Tells a database that is damaged from one that is intact, but cannot be used here.
+    pub(super) fn of_database(path: &Path, error: DatabaseError) -> Self {
+        let path = path.to_owned();
+        match error {
+            DatabaseError::TooNew { version } => Self::TooNew { path, version },
+            DatabaseError::Io(source) if remedy(&source, &path).is_some() => {
+                Self::File(FileError { action: "open the database", path, source })
+            }
+            source => Self::Database { path, source },
+        }
+    }
+}
+
+/// The reason why a database or a backup cannot be used.
+#[derive(Debug, thiserror::Error)]
+pub enum DatabaseError {
+    #[error(transparent)]
+    Io(#[from] io::Error),
+    #[error(transparent)]
+    Redb(Box<redb::Error>),
+    #[error("it is empty")]
+    Empty,
+    #[error("it is corrupt")]
+    Corrupt,
+    #[error("it is a BoltDB file from the original Kapacitor")]
+    Bolt,
+    #[error("it is not a kapacitord database")]
+    Foreign,
+    #[error("its data version is {version}, but this release reads {SCHEMA}")]
+    TooOld { version: u64 },
+    #[error("it was written by a newer release")]
+    TooNew { version: u64 },
+}
+
+impl From<redb::Error> for DatabaseError {
+    fn from(error: redb::Error) -> Self {
+        match error {
+            redb::Error::Io(error) => Self::Io(error),
+            other => Self::Redb(Box::new(other)),
+        }
+    }
+}
+
+/// A failed database call. The call had no effect.
+#[derive(Debug, thiserror::Error)]
+pub enum StoreError {
+    #[error("failed to write the database: {0}")]
+    Write(DatabaseError),
+    #[error("failed to read the database: {0}")]
+    Read(DatabaseError),
+    #[error("failed to read {table} {key:?}: {error}")]
+    Row { table: &'static str, key: String, error: serde_json::Error },
+}
+
+/// The operating system has refused a call on a file of the data directory.
+#[derive(Debug)]
+pub struct FileError {
+    /// Fits "failed to … PATH".
+    pub action: &'static str,
+    pub path: PathBuf,
+    pub source: io::Error,
+}
+
+impl FileError {
+    /// For `map_err`.
+    pub(super) fn of(action: &'static str, path: &Path) -> impl Fn(io::Error) -> Self {
+        move |source| Self { action, path: path.to_owned(), source }
+    }
+}
+
+impl fmt::Display for FileError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { action, path, source } = self;
+        write!(f, "failed to {action} {}: {source}", path.display())?;
+        remedy(source, path).map_or(Ok(()), |remedy| write!(f, ". {remedy}"))
+    }
+}
+
+impl std::error::Error for FileError {}
+
+/// Returns `None` unless the cause lies outside the content of the file.
+fn remedy(error: &io::Error, path: &Path) -> Option<String> {
+    match error.kind() {
+        ErrorKind::PermissionDenied => {
+            let user = rustix::process::geteuid().as_raw();
+            let dir = if path.is_dir() { path } else { path.parent()? }.display();
+            Some(format!(
+                "The data directory must belong to the user that runs kapacitord: chown -R {user} {dir}"
+            ))
+        }
+        ErrorKind::StorageFull | ErrorKind::QuotaExceeded => Some("Free some space".to_owned()),
+        ErrorKind::ReadOnlyFilesystem => Some("Mount the volume for writing".to_owned()),
+        _ => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_damaged_database_is_to_be_rebuilt() {
+        for (kind, advice) in [
+            (ErrorKind::PermissionDenied, "chown -R "),
+            (ErrorKind::StorageFull, "Free some space"),
+            (ErrorKind::ReadOnlyFilesystem, "Mount the volume"),
+            (ErrorKind::UnexpectedEof, REBUILD),
+        ] {
+            let error = DatabaseError::from(redb::Error::Io(kind.into()));
+            let text = OpenError::of_database(Path::new("/data/k.redb"), error).to_string();
+            assert!(text.contains(advice), "{text}");
+            assert_eq!(text.contains("backup"), advice == REBUILD, "{text}");
+        }
+    }
+}
