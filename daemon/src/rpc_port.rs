@@ -194,7 +194,9 @@ impl Port {
             return Err(Refusal::NotNow(why.into()));
         }
         let going = |_| Refusal::NotNow("going down".into());
-        if !self.app.member.look(member::Member::has_cluster).await.map_err(going)? {
+        // The caller waits for a restored seed, instead of creating a second cluster.
+        let has_cluster = |member: &member::Member| member.has_cluster() || member.is_unconfirmed();
+        if !self.app.member.look(has_cluster).await.map_err(going)? {
             return Err(Refusal::NoCluster);
         }
         let added = self.app.member.command(Command::AddMember { rpc_address }).await;

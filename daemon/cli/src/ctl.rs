@@ -21,6 +21,7 @@ pub static KAPACITORCTL: Tool = Tool {
         member::ADD,
         member::INVITE,
         member::REMOVE,
+        member::CONFIRM,
         cluster_status::COMMAND,
         silence::ADD,
         silence::LIST,

@@ -121,6 +121,7 @@ pub struct PortCheck {
     pub service: String,
     pub address: String,
     /// `name`: the host does not resolve. `port`: the port is closed, or belongs to something else.
+    /// `key`: the member has another cluster key.
     /// `udp`: TCP works, but the member's UDP packets do not arrive.
     pub problem: Option<String>,
     pub error: Option<String>,
@@ -238,6 +239,11 @@ impl Client {
     /// For admins.
     pub async fn invite(&self) -> Result<Invitation, Error> {
         self.call(Method::POST, &["cluster", "invitation"], &[], None).await?.decode()
+    }
+
+    /// Puts a member that has started from a backup to work. For admins.
+    pub async fn confirm(&self) -> Result<(), Error> {
+        self.call(Method::POST, &["cluster", "confirmation"], &[], None).await.map(drop)
     }
 
     /// Removes any member, including this one. For admins.

@@ -28,6 +28,8 @@ pub enum CommandError {
     NoSurvivor,
     #[error("another member is being added or removed; try again soon")]
     ChangeUnderWay,
+    #[error("this member has started from a backup: run `kapacitorctl member confirm` on it first")]
+    Unconfirmed,
     #[error("this member is {0}")]
     Leaving(&'static str),
     #[error("handler {id:?} of topic {topic:?} already exists")]

@@ -249,12 +249,15 @@ pub enum Unanswered {
     Refused(String),
     /// The deadline passed.
     Silent(String),
+    /// The RPC port belongs to a member with another cluster key.
+    WrongKey(String),
     Failed(String),
 }
 
 impl Unanswered {
     pub fn why(self) -> String {
-        let (Self::Refused(why) | Self::Silent(why) | Self::Failed(why)) = self;
+        let (Self::Refused(why) | Self::Silent(why) | Self::WrongKey(why) | Self::Failed(why)) =
+            self;
         why
     }
 }
@@ -265,6 +268,8 @@ pub enum Command {
     AddMember { rpc_address: Str },
     /// Removes a member, possibly this one.
     RemoveMember { id: MemberId },
+    /// Puts a member that has started from a backup to work. Changes nothing on any other.
+    Confirm,
     /// Creates or replaces a topic handler. With `create`, it fails if the handler exists. With
     /// `file`, it is skipped if that file is already loaded, or if a later edit replaced it and the
     /// file has not changed since.

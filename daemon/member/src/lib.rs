@@ -41,8 +41,8 @@ pub use limits::Limits;
 pub use member::{Member, Placement};
 pub use output::{Done, LogLine, Output, Severity};
 pub use persist::{
-    Damaged, StoreKey, TABLES, Write, WriteNumber, peer_digests, stored_boot, stored_cluster,
-    stored_key, stored_member, stored_specs,
+    Damaged, StoreKey, TABLES, Write, WriteNumber, adopt_backup, peer_digests, stored_boot,
+    stored_cluster, stored_key, stored_member, stored_specs,
 };
 pub use stall::StallDetector;
 pub use view::{

@@ -6,13 +6,13 @@
 
 use std::sync::Arc;
 
-use gossip::Key;
+use gossip::{Key, Roster};
 use model::{BootGeneration, ClusterId, MemberId, Str, wire};
 use rpc::{ClusterState, Digests, SpecKey, SpecState, TopicState};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use crate::config::Stored;
+use crate::config::{NewCluster, Stored};
 
 /// The tables of the definitions store that belong to the member.
 pub const TABLES: [&str; 3] = [IDENTITY, ROSTER, SPECS];
@@ -84,14 +84,40 @@ pub(crate) struct IdentityRow {
     pub(crate) boot: BootGeneration,
     /// This member's highest epoch in any roster that it was removed from.
     pub(crate) epoch: u32,
-    /// True if it created the cluster as the first seed.
+    /// True if it created the cluster as the first seed, or was confirmed after a restore.
     pub(crate) has_begun: bool,
     /// The cluster's generated key, used unless keys are configured.
     pub(crate) key: Key,
+    /// The cluster of the backup that this member started from, until it is added to a cluster.
+    #[serde(default)]
+    pub(crate) restored_from: Option<ClusterId>,
+}
+
+impl IdentityRow {
+    /// A member that has never been in a cluster.
+    pub(crate) fn new(member: MemberId, cluster: NewCluster, boot: BootGeneration) -> Self {
+        Self {
+            member,
+            cluster: cluster.id,
+            state: ClusterState::Uninitialized,
+            highest: 0,
+            boot,
+            epoch: 0,
+            has_begun: false,
+            key: cluster.key,
+            restored_from: None,
+        }
+    }
+
+    /// True if it has started from a backup, and has neither been confirmed nor been added.
+    pub(crate) fn is_unconfirmed(&self) -> bool {
+        self.restored_from.is_some() && !self.has_begun
+    }
 }
 
 /// A journal record.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[expect(clippy::large_enum_variant, reason = "a record is only kept until it is written")]
 pub(crate) enum Record {
     /// An event that waits for `handlers`. With `is_state`, it is also the state of its event id.
     Event { event: Arc<alert::Event>, handlers: Vec<Str>, is_state: bool },
@@ -150,6 +176,23 @@ impl Stored {
     pub(crate) fn identity(&self) -> Result<Option<IdentityRow>, Damaged> {
         self.rows_of(IDENTITY).next().map(|bytes| decode("the identity row", bytes)).transpose()
     }
+}
+
+/// Returns the rows that make a new member of a backup. The member keeps the definitions, but
+/// knows no other member, and is [unconfirmed](crate::Member::is_unconfirmed).
+pub fn adopt_backup(
+    backup: &Stored,
+    member: MemberId,
+    cluster: NewCluster,
+) -> Result<[(StoreKey, Vec<u8>); 2], Damaged> {
+    let mut identity = IdentityRow::new(member, cluster, BootGeneration(0));
+    let old = backup.identity()?.unwrap_or_else(|| identity.clone());
+    identity.highest = old.highest;
+    identity.restored_from = Some(old.cluster);
+    Ok([
+        (StoreKey::single(IDENTITY), wire::encode(&identity)),
+        (StoreKey::single(ROSTER), Roster::new().to_bytes()),
+    ])
 }
 
 pub fn stored_member(stored: &Stored) -> Result<Option<MemberId>, Damaged> {

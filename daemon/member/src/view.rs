@@ -124,7 +124,7 @@ pub enum Readiness {
     Ready,
     /// No sync finished in time, so it works with the data it has.
     Unsynced,
-    /// Waiting to join or create the cluster of its seeds.
+    /// Waiting to join or create the cluster of its seeds, or for a confirmation after a restore.
     Joining,
     /// Waiting for its first sync.
     Syncing,

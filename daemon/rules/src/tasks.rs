@@ -20,6 +20,7 @@ mod start;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 
 use host::store::{Store, StoreError, Table};
 use model::{Str, Time};
@@ -84,6 +85,8 @@ pub struct Tasks {
     shared: Option<Arc<SharedChanges>>,
     /// True with `[cluster] task-members`.
     spreads: bool,
+    /// True while no task may run: see [`Self::hold`].
+    is_held: AtomicBool,
     booting: BootingTasks,
     /// Texts from the list of problems, by task id.
     problems: Mutex<BTreeMap<String, String>>,
@@ -111,6 +114,7 @@ impl Tasks {
             changing: ChangeLock::default(),
             shared,
             spreads,
+            is_held: AtomicBool::new(false),
             booting: BootingTasks::default(),
             problems: Mutex::default(),
         })

@@ -92,9 +92,12 @@ impl MemberNotices {
         // A removed member that has seeds waits to join again.
         let Ok(readiness) = self.app.member.look(Member::readiness).await else { return };
         subscriptions.set_cluster(cluster, state, readiness == Readiness::Joining);
+        if tasks.is_held() {
+            super::start::finish_after_restore(&self.app).await;
+        }
     }
 
-    /// After removal from a cluster, saves the shared definitions as files that a user can define
+    /// Saves the shared definitions that the member has dropped, as files that a user can define
     /// again.
     fn save(&self, specs: &[(SpecKey, Str)]) {
         let mut count = 0;
@@ -125,7 +128,7 @@ impl MemberNotices {
         }
         let dir = self.app.config.data_dir.display();
         tracing::info!(
-            service = "cluster", count, %dir, "removed from the cluster; its definitions were saved"
+            service = "cluster", count, %dir, "dropped the definitions of the former cluster, and saved copies"
         );
     }
 }

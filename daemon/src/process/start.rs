@@ -98,6 +98,7 @@ async fn start_parts(
     drop(stored);
     let cluster = restored.member.cluster();
     let state = restored.member.state();
+    let is_unconfirmed = restored.member.is_unconfirmed();
     let written = shared::WriteTimes::of(&restored.member);
     let rpc_address = restored.addresses.rpc.clone();
 
@@ -113,6 +114,10 @@ async fn start_parts(
     )?;
     let app = Arc::new(base.into_app(addrs.http.port(), log, crash_file)?);
     warn_of_mode(&config, state);
+    if is_unconfirmed {
+        tracing::warn!(service = "run", "{}: {}", problems::UNCONFIRMED, problems::CONFIRM);
+        app.tasks.hold();
+    }
     let first_passes = connect_influxdbs(&app).await?;
 
     let problems = Arc::<Problems>::default();
@@ -191,10 +196,23 @@ async fn connect_influxdbs(app: &App) -> anyhow::Result<FirstPasses> {
         anyhow::Ok(change)
     })?;
     let first_passes = syncs.follow(change).await;
+    if !app.tasks.is_held() {
+        create_history_database(app);
+    }
+    Ok(first_passes)
+}
+
+fn create_history_database(app: &App) {
     if app.config.alert.history_influxdb {
         app.influxdb_writer.create_database(&chronograf::DESTINATION);
     }
-    Ok(first_passes)
+}
+
+/// Does what the start of a member from a backup has left out, now that it is confirmed or added.
+pub(super) async fn finish_after_restore(app: &App) {
+    create_history_database(app);
+    app.tasks.release().await;
+    load_directory::reload(&app.loader).await;
 }
 
 /// Starts the enabled tasks and reads the load directory. Returns the watchers that keep them up to

@@ -7,6 +7,7 @@ mod apply;
 mod as_root;
 mod audit;
 mod backtests;
+mod backups;
 mod bad_input;
 mod chronograf;
 mod cluster;

@@ -90,6 +90,7 @@ fn each_example_gets_the_response_that_is_described() {
     for (step, input) in [
         ("editSilence", text(&silence["id"]).as_bytes()),
         ("endSilence", text(&silence["id"]).as_bytes()),
+        ("confirm=409", b""),
         ("addMember", &invitation.body),
         ("getCluster:warm", b""),
         ("checkCluster:gossip", b""),

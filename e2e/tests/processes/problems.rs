@@ -48,6 +48,7 @@ const SLOW_TASK: [&str; 1] = ["cpu"];
 const JOINING: [&str; 1] = ["member-not-ready"];
 const CRASHES: [&str; 2] = ["member-crashed", "task-crashed"];
 pub(crate) const ROUTES: [&str; 2] = ["no-handler", "shared-id"];
+pub(crate) const RESTORED: [&str; 1] = ["restored"];
 pub(crate) const MUTED: [&str; 1] = ["muted"];
 pub(crate) const LOGINS: [&str; 1] = ["logins"];
 pub(crate) const HOST: [&str; 4] = ["crash", "no-points", "clock", "disk"];
@@ -122,6 +123,7 @@ fn these_tests_cause_every_kind() {
         &JOINING,
         &MISSED_WRITES,
         &CRASHES,
+        &RESTORED,
         &ROUTES,
         &MUTED,
         &HOST,

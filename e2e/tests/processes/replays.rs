@@ -9,8 +9,6 @@ use e2e::program::{need, root};
 use e2e::{Member, Receiver, until};
 use serde_json::{Value as Json, json};
 
-use crate::single_member::EVERY;
-
 /// Posts every point of `cpu` whose value is above 80.
 fn define(member: &Member, id: &str, status: &str, receiver: &Receiver) {
     let url = receiver.url(&format!("/{id}"));
@@ -202,34 +200,6 @@ fn in_a_cluster_each_alert_of_a_replay_comes_once() {
     all_received(&receiver, &members);
     let of = |path: &str| receiver.received().iter().filter(|r| r.path == path).count();
     assert_eq!((of("/topic"), of("/script")), (3, 3));
-}
-
-#[test]
-fn a_backup_of_a_running_member_brings_everything_back_on_another_disk() {
-    let mut member = Member::start();
-    let mut other = Member::prepare();
-    let receiver = Receiver::start();
-    member.define_post_handler("cpu", "post", &receiver.url("/alerts")).expect("defined");
-    member.define("every", EVERY);
-    member.write("cpu,host=a value=99").expect("written");
-    receiver.wait_for(1);
-    let events = member.events("cpu").expect("listed");
-    let file = member.directory().join("backup").display().to_string();
-    let said = member.cli(&["backup", &file]);
-    assert_eq!(said.code, Some(0), "{}", said.err);
-    member.define("later", EVERY);
-    let id = member.id();
-    member.kill();
-
-    std::fs::create_dir(other.data_dir()).expect("created");
-    std::fs::copy(&file, other.data_dir().join("kapacitor.redb")).expect("copied");
-    other.run();
-    assert_eq!(other.id(), id);
-    assert_eq!(other.events("cpu"), Ok(events));
-    assert_eq!(other.handlers("cpu"), Ok(vec!["post".to_owned()]));
-    let tasks = other.json("/tasks?fields=executing").expect("listed");
-    let [task] = &tasks["tasks"].as_array().expect("a list")[..] else { panic!("{tasks}") };
-    assert_eq!((&task["id"], &task["executing"]), (&json!("every"), &json!(true)));
 }
 
 #[test]

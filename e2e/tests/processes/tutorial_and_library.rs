@@ -7,7 +7,7 @@ use e2e::{Member, Receiver, until};
 use serde_json::{Value as Json, json};
 
 /// The language and the text of each code block.
-fn blocks(page: &str) -> impl Iterator<Item = (&str, &str)> {
+pub(crate) fn blocks(page: &str) -> impl Iterator<Item = (&str, &str)> {
     page.split("```").skip(1).step_by(2).map(|block| block.split_once('\n').expect("a line"))
 }
 

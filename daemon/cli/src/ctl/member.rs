@@ -1,4 +1,4 @@
-//! `kapacitorctl member (list|add|invite|remove)`
+//! `kapacitorctl member (list|add|invite|remove|confirm)`
 
 use client::MemberId;
 use client::cluster::{Cluster, Invitation, Member, Status};
@@ -43,6 +43,16 @@ pub(crate) const REMOVE: Command = Command {
             The member may be up or down. You can run this on any member, including the one to remove.",
     flags: &[],
     run: |call| Box::pin(remove(call)),
+};
+
+pub(crate) const CONFIRM: Command = Command {
+    name: "member confirm",
+    arguments: "",
+    about: "Puts a member that has started from a backup to work.\n\
+            It then runs its tasks and sends alerts, as a new cluster. Use this only if no other member is left.\n\
+            Otherwise, add it to its cluster with `member add`.",
+    flags: &[],
+    run: |call| Box::pin(confirm(call)),
 };
 
 async fn list(call: Call) -> CommandResult {
@@ -109,6 +119,12 @@ async fn invite(call: Call) -> CommandResult {
         out: format!("kapacitorctl member add {rpc_address} -code {code}\n"),
         note: "Run this on a member of the cluster within an hour. It works once.\n".to_owned(),
     })
+}
+
+async fn confirm(call: Call) -> CommandResult {
+    let client = call.client()?;
+    client.confirm().await?;
+    Ok(format!("Confirmed {}. It now runs its tasks and sends alerts.\n", client.address()).into())
 }
 
 async fn remove(call: Call) -> CommandResult {

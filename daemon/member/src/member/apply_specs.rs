@@ -227,10 +227,9 @@ impl Member {
         contributed
     }
 
-    /// Drops all specs after this member has left its cluster. The daemon saves copies.
+    /// Drops all specs after this member has left its cluster.
     pub(super) fn forget_specs(&mut self) {
-        let old = std::mem::replace(&mut self.specs, Specs::new(self.id, 0));
-        for (key, state) in old.iter() {
+        for (key, state) in self.specs.iter() {
             if let SpecKey::Task { id } = key {
                 // Nothing will confirm the events that the task raised while this member was cut
                 // off.
@@ -239,6 +238,14 @@ impl Member {
                     self.events.leave_task_behind(id.clone());
                 }
             }
+        }
+        self.drop_specs();
+    }
+
+    /// Drops all specs. The daemon saves copies.
+    pub(super) fn drop_specs(&mut self) {
+        let old = std::mem::replace(&mut self.specs, Specs::new(self.id, 0));
+        for (key, _) in old.iter() {
             self.spec_dropped(key);
         }
         let values =

@@ -36,6 +36,7 @@ impl Member {
                 return;
             }
             _ if !self.membership.accepts_edits() => Err(self.membership.leaving_error()),
+            (Command::Confirm, _) => Ok(self.confirm()),
             (Command::PutHandler { spec, create, file }, _) => self.put_handler(spec, create, file),
             (Command::DeleteHandler { topic, id }, _) => self.delete_handler(topic, id),
             (Command::DeleteTopic { topic }, _) => {

@@ -57,6 +57,12 @@ impl Member {
         self.membership.identity.epoch > 0
     }
 
+    /// True if it has started from a backup, and has neither been confirmed nor been added to a
+    /// cluster. It must have no effect on the outside, because the original may still run.
+    pub fn is_unconfirmed(&self) -> bool {
+        self.membership.identity.is_unconfirmed()
+    }
+
     /// True if it was removed, and since then has neither been added nor been put to use by itself.
     /// Points that are meant for a cluster would be lost here.
     pub fn is_out_of_service(&self) -> bool {

@@ -80,8 +80,8 @@ impl Membership {
         has_seeds: bool,
         former_address: Option<Str>,
     ) -> Self {
-        let joins =
-            has_seeds && !identity.has_begun && identity.state == ClusterState::Uninitialized;
+        let is_alone = !identity.has_begun && identity.state == ClusterState::Uninitialized;
+        let joins = (has_seeds && is_alone) || identity.is_unconfirmed();
         Self {
             identity,
             next_cluster: Some(next),
@@ -186,6 +186,9 @@ impl Member {
     pub(super) fn change_members(&mut self, ticket: Ticket, command: Command) {
         let membership = &mut self.membership;
         match (command, membership.check_idle()) {
+            _ if membership.identity.is_unconfirmed() => {
+                self.complete(ticket, Err(CommandError::Unconfirmed));
+            }
             (command, _) if membership.roster_wait.is_some() => {
                 if membership.postponed.len() < MAX_POSTPONED {
                     membership.postponed.push((ticket, command));

@@ -6,10 +6,10 @@ use std::time::Duration;
 use gossip::{Gossip, NonceSource, Roster};
 use rand::SeedableRng as _;
 use rand::rngs::StdRng;
-use rpc::{ClusterState, Digests, SpecKey};
+use rpc::{Digests, SpecKey};
 
 use super::{Calls, Gate, Member, Membership, Periodic, Syncs, key_ring};
-use crate::config::{Config, Identity, NewCluster, Stored};
+use crate::config::{Config, Identity, Stored};
 use crate::counters::Counters;
 use crate::events::Events;
 use crate::input::Now;
@@ -27,18 +27,8 @@ impl Member {
         nonces: Box<dyn NonceSource>,
         now: Now,
     ) -> Result<Self, Damaged> {
-        let Identity { member: id, cluster: NewCluster { id: cluster, key }, next_cluster, boot } =
-            identity;
-        let fresh = IdentityRow {
-            member: id,
-            cluster,
-            state: ClusterState::Uninitialized,
-            highest: 0,
-            boot,
-            epoch: 0,
-            has_begun: false,
-            key,
-        };
+        let Identity { member: id, cluster, next_cluster, boot } = identity;
+        let fresh = IdentityRow::new(id, cluster, boot);
         let identity = IdentityRow { member: id, boot, ..stored.identity()?.unwrap_or(fresh) };
         let roster = stored.rows_of(ROSTER).next().map_or(Ok(Roster::new()), Roster::from_bytes);
         let roster = roster.map_err(|e| Damaged { what: "the roster", why: e.to_string() })?;

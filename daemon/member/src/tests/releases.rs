@@ -51,8 +51,11 @@ fn check_rows(recording: &mut Recording) {
         epoch: 5,
         has_begun: true,
         key: new_cluster(2).key,
+        restored_from: None,
     };
     recording.check("identity row", &identity);
+    let restored = IdentityRow { restored_from: Some(new_cluster(3).id), ..identity };
+    recording.check("identity row after a restore", &restored);
     recording.check("spec row", &spec());
     recording.check_bytes("key of a spec row", &StoreKey::spec(&spec().0).key);
 }

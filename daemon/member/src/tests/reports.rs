@@ -443,3 +443,34 @@ mod slow {
         world.assert_agreement();
     }
 }
+
+#[test]
+fn a_member_that_was_off_for_three_days_brings_back_nothing_old() {
+    for others_restart in [false, true] {
+        let mut world = cluster(r#"{"repeat": "4h"}"#);
+        define(&mut world, "deleted", r#"{"repeat": "4h"}"#);
+        raise(&mut world, &ALL, "a1", Level::Critical);
+        world.run(MINUTE);
+        world.kill(2);
+
+        raise(&mut world, &[0, 1], "a1", Level::Ok);
+        world.run(10 * MINUTE);
+        let delete = Command::DeleteHandler { topic: "t".into(), id: "deleted".into() };
+        world.command(0, delete).expect("deleted");
+        world.run(Duration::from_hours(72));
+        for member in [0, 1].into_iter().filter(|_| others_restart) {
+            world.rewrite_journal(member);
+            world.kill(member);
+            world.start(member);
+            world.run(MINUTE);
+        }
+        assert_eq!(messages(&mut world).len(), 4, "each handler sends the alert and its end");
+
+        world.start(2);
+        world.run(Duration::from_hours(5));
+        assert_eq!(messages(&mut world), [], "others restart: {others_restart}");
+        for member in ALL {
+            assert_eq!(world.member(member).handler_count(), 1);
+        }
+    }
+}

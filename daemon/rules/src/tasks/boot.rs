@@ -2,6 +2,7 @@
 //! state.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::thread;
 
 use futures::{StreamExt as _, stream};
@@ -21,6 +22,23 @@ const PARALLEL_STARTS: usize = 64;
 const MIN_TASKS_PER_THREAD: usize = 500;
 
 impl Tasks {
+    /// Keeps all tasks from starting until [`Self::release`]. They can still be read and changed.
+    pub fn hold(&self) {
+        self.is_held.store(true, Ordering::Relaxed);
+    }
+
+    pub fn is_held(&self) -> bool {
+        self.is_held.load(Ordering::Relaxed)
+    }
+
+    /// Starts the tasks that were held, except those that the cluster has deleted.
+    pub async fn release(&self) {
+        let changing = self.begin_change().await;
+        self.is_held.store(false, Ordering::Relaxed);
+        drop(changing);
+        self.start_enabled().await;
+    }
+
     /// Starts every enabled task. A task that fails to start shows its error.
     pub async fn start_enabled(&self) {
         let _changing = self.changing.lock().await;

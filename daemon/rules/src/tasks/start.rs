@@ -33,7 +33,7 @@ impl Tasks {
     }
 
     pub(super) async fn start_on(&self, id: &str, occasion: Occasion) -> TaskResult {
-        let Some((task, _)) = self.task(id) else { return Ok(()) };
+        let Some((task, _)) = self.task(id).filter(|_| !self.is_held()) else { return Ok(()) };
         let runs_here = self.runs_here(&task).await;
         self.place(id, runs_here, occasion).await
     }

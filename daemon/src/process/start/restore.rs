@@ -5,9 +5,9 @@ use std::sync::Arc;
 use anyhow::Context as _;
 use gossip::{Addresses, KeyRing};
 use host::config::Config;
-use host::store::Store;
+use host::store::{Change, Store, StoreError};
 use host::system::clock;
-use member::{Identity, Member, NewCluster, Readiness, Stored};
+use member::{Identity, Member, NewCluster, Readiness, StoreKey, Stored};
 use model::{BootGeneration, MemberId, Str};
 use rpc::Header;
 use runtime::cluster::keys::{self, new_cluster};
@@ -29,12 +29,32 @@ pub(super) fn open_store(config: &Config) -> anyhow::Result<(Arc<Store>, Stored)
             journal.push(record.to_vec());
         }
     })?;
-    let mut stored = Stored { rows: Vec::new(), journal };
+    if store.is_backup()? {
+        adopt_backup(&store)?;
+    }
+    let stored = Stored { rows: read_rows(&store)?, journal };
+    Ok((Arc::new(store), stored))
+}
+
+fn read_rows(store: &Store) -> Result<Vec<(StoreKey, Vec<u8>)>, StoreError> {
+    let mut all = Vec::new();
     for table in member::TABLES {
         let rows = store.rows(table)?.into_iter();
-        stored.rows.extend(rows.map(|(key, value)| (member::StoreKey { table, key }, value)));
+        all.extend(rows.map(|(key, value)| (StoreKey { table, key }, value)));
     }
-    Ok((Arc::new(store), stored))
+    Ok(all)
+}
+
+/// Gives a backup a new identity, because the member that made it may still run.
+fn adopt_backup(store: &Store) -> anyhow::Result<()> {
+    let backup = Stored { rows: read_rows(store)?, journal: Vec::new() };
+    let rows = member::adopt_backup(&backup, new_member_id(), new_cluster())?;
+    let changes = rows.map(|(StoreKey { table, key }, value)| Change::Put { table, key, value });
+    Ok(store.adopt_backup(&changes)?)
+}
+
+fn new_member_id() -> MemberId {
+    MemberId::from_uuid(uuid::Uuid::new_v4())
 }
 
 /// Builds the state machine and updates the identity files.
@@ -51,8 +71,9 @@ pub(super) fn restore(
     let member =
         Member::new(member_config, identity, stored, Box::new(random), member_handle::now())
             .context("the data directory cannot be read; restore it from a backup")?;
+    let asks_seeds = member.readiness() == Readiness::Joining && !config.cluster.seeds.is_empty();
     anyhow::ensure!(
-        member.readiness() != Readiness::Joining || !config.cluster.keys.is_empty(),
+        !asks_seeds || !config.cluster.keys.is_empty(),
         "[cluster] seeds: all members need the same key: create one with `kapacitorctl keys generate`, and set \
          keys-file on every member"
     );
@@ -66,7 +87,7 @@ fn identify(store: &Store, stored: &Stored) -> anyhow::Result<Identity> {
     let files = store.identity();
     let member = match member::stored_member(stored)? {
         Some(id) => id,
-        None => files.member()?.unwrap_or_else(|| MemberId::from_uuid(uuid::Uuid::new_v4())),
+        None => files.member()?.unwrap_or_else(new_member_id),
     };
     let fresh = new_cluster();
     let cluster = NewCluster {

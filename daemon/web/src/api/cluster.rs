@@ -12,7 +12,7 @@ use gossip::Key;
 use host::access::auth::permissions::{self, Needs};
 use host::config::keys::ClusterKey;
 use host::system::audit;
-use member::{Command, CommandError, Member};
+use member::{Command, CommandError, Done, Member};
 use model::Duration;
 use rpc::{Call, Request};
 use runtime::cluster::call::Caller;
@@ -182,6 +182,15 @@ pub(super) async fn invite(app: AppState) -> ApiResult {
     Ok(ok(&json!({"rpc-address": address, "code": text})))
 }
 
+/// `POST /cluster/confirmation`: puts a member that has started from a backup to work.
+pub(super) async fn confirm(app: AppState) -> ApiResult {
+    if app.member.command(Command::Confirm).await? == Done::Unchanged {
+        let text = "there is nothing to confirm: this member is at work already";
+        return Err(ApiError::new(StatusCode::CONFLICT, text));
+    }
+    Ok(no_content())
+}
+
 /// `DELETE /cluster/members/ID`
 pub(super) async fn remove(app: AppState, Path(id): Path<String>) -> ApiResult {
     let text = format!("invalid member ID {id:?}: use an ID from `kapacitorctl member list`");
@@ -204,6 +213,7 @@ impl From<CommandError> for ApiError {
             CommandError::CannotRemove(gossip::RemoveError::UnknownId(_)) => StatusCode::NOT_FOUND,
             CommandError::CannotRemove(_)
             | CommandError::NoSurvivor
+            | CommandError::Unconfirmed
             | CommandError::HandlerExists { .. }
             | CommandError::ChangeUnderWay => StatusCode::CONFLICT,
             CommandError::Leaving(_) | CommandError::Disk(_) | CommandError::Unsaved(_) => {

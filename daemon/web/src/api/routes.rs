@@ -92,7 +92,7 @@ pub(super) fn is_page(path: &str) -> bool {
 fn v1() -> impl Iterator<Item = Route> {
     let check = doctor::get.layer(Extension(Arc::<Checks>::default()));
     let restore = storage::restore.layer(Extension(storage::RestoreLock::default()));
-    let own = [
+    let own = vec![
         route("GET /ping", Any, server::ping),
         route("GET /openapi.yaml", Any, server::openapi),
         route("GET /live", Nothing, server::ping),
@@ -116,6 +116,7 @@ fn v1() -> impl Iterator<Item = Route> {
         route("GET /explain", Api, explain::get).only(&["task", "alert", "tag", "wait", "at"]),
         route("GET /cluster", Read, cluster::get).only(&[]),
         route("GET /cluster/check", Read, check).only(&["member"]),
+        route("POST /cluster/confirmation", Admin, cluster::confirm).only(&[]),
         route("POST /cluster/invitation", Admin, cluster::invite).only(&[]),
         route("POST /cluster/members", Admin, cluster::add).only(&[]),
         route("DELETE /cluster/members/{id}", Admin, cluster::remove).only(&[]),

@@ -64,6 +64,7 @@ pub(super) async fn ready(
     caller: Extension<Caller>,
 ) -> ApiResult {
     let (ready, state) = match app.member.look(member::Member::readiness).await? {
+        _ if app.tasks.is_held() => (false, app::status::problems::UNCONFIRMED),
         Readiness::Ready | Readiness::Unsynced if app.tasks.is_taking_over() => {
             (false, "copying the state of its tasks")
         }

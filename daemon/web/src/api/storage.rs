@@ -1,6 +1,7 @@
 //! `/storage`: backing up and restoring a running member, and the list of stores that the original
 //! has.
 
+use std::io::Cursor;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
@@ -40,16 +41,16 @@ const STORES: [&str; 6] = ["handler-specs", "load", "overrides", "recordings", "
 
 /// `GET /storage/backup`. It contains keys and passwords, so `login.rs` allows it only for admins.
 pub(super) async fn backup(app: AppState) -> ApiResult {
-    let failed = |error: String| ApiError::failed(format!("failed to create a backup: {error}"));
-    let file = block_in_place(|| app.tasks.store().back_up()).map_err(|e| failed(e.to_string()))?;
-    let size = file.metadata().map_err(|e| failed(e.to_string()))?.len().to_string();
+    let bytes = block_in_place(|| app.tasks.store().back_up())
+        .map_err(|error| ApiError::failed(format!("failed to create a backup: {error}")))?;
+    let size = bytes.len().to_string();
     audit::record("read", "backup");
     let headers = [
         (header::CONTENT_TYPE, "application/octet-stream"),
         (header::CONTENT_DISPOSITION, "attachment; filename=\"kapacitor.redb\""),
         (header::CONTENT_LENGTH, &size),
     ];
-    let chunks = ReaderStream::with_capacity(tokio::fs::File::from(file), CHUNK_BYTES);
+    let chunks = ReaderStream::with_capacity(Cursor::new(bytes), CHUNK_BYTES);
     Ok((headers, Extension(Streamed), Body::from_stream(chunks)).into_response())
 }
 

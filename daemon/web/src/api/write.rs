@@ -77,6 +77,9 @@ pub(super) async fn write(
 }
 
 async fn write_to_all(app: &App, write: Write) -> ApiResult<Written> {
+    if app.tasks.is_held() {
+        return Err(ApiError::unavailable(app::status::problems::UNCONFIRMED));
+    }
     let others = app.forwarder.others().await?.ok_or_else(|| ApiError::unavailable(REMOVED))?;
     // Each call to another member holds a copy of the body.
     let copies = app.bodies.reserve(write.lines.len() * others.len());

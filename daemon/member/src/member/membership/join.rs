@@ -174,6 +174,10 @@ impl Member {
             }
             return Ok(Reply::Joined(Vec::new()));
         }
+        // A backup has definitions that its cluster has deleted since, and no longer remembers.
+        if self.is_unconfirmed() || self.membership.identity.restored_from == Some(cluster) {
+            self.drop_specs();
+        }
         let contributed = self.join_specs(specs, highest);
         let mut roster = Roster::new();
         roster.merge(entries);

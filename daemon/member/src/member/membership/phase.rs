@@ -29,8 +29,8 @@ const HAND_OVER_WAIT: Duration = Duration::from_mins(10);
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Phase {
-    /// Has seeds, but no cluster yet. It holds back its alerts, because the cluster may have sent
-    /// them.
+    /// Has seeds or has started from a backup, but has no cluster yet. It holds back its alerts,
+    /// because the cluster may have sent them.
     Joining,
     /// Has started in a cluster, and waits for its first sync.
     Syncing { until: Duration },
@@ -76,6 +76,15 @@ impl Member {
             self.events.send_not_before(Duration::ZERO);
             self.view_changed = true;
         }
+    }
+
+    /// Lets a member that has started from a backup work as a cluster of its own.
+    pub(in crate::member) fn confirm(&mut self) -> Done {
+        if !self.is_unconfirmed() {
+            return Done::Unchanged;
+        }
+        self.begin_cluster();
+        Done::Ok
     }
 
     /// Starts in a cluster whose members may have changed in the meantime.

@@ -144,6 +144,7 @@ impl Member {
     ) {
         self.membership.identity.cluster = cluster;
         self.membership.identity.state = state;
+        self.membership.identity.restored_from = None;
         self.set_key(key);
         self.persist_identity();
         self.gossip.change_cluster(self.now.elapsed, cluster, roster);

@@ -45,6 +45,7 @@ impl RunningCommand {
             Command::RemoveMember { id } => {
                 unconfirmed = Some(("remove", format!("member {id} ({})", member.name_of(*id))));
             }
+            Command::Confirm => unconfirmed = Some(("confirm", "restored member".to_owned())),
             Command::Barrier => {}
         }
         let before: Vec<_> = keys.iter().map(|key| member.specs().value(key).cloned()).collect();
