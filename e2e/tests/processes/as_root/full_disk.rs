@@ -7,7 +7,7 @@ use std::process::Command;
 use std::time::{Duration, Instant};
 
 use e2e::cluster::{add, join, prepare};
-use e2e::{Behaviour, Events, Influxd, Load, Member, Receiver, until, within};
+use e2e::{Behaviour, Events, Influxd, Load, Member, Receiver, holds, until, within};
 use serde_json::json;
 
 use crate::faults::{
@@ -72,6 +72,33 @@ fn a_full_disk_is_an_error_to_the_client_and_a_metric() {
     assert!(member.json(&format!("/tasks/t{n}")).is_ok());
     assert!(member.events("cpu").expect("served").len() >= seen.len(), "no event is lost");
     assert!(member.handlers("cpu").expect("served").contains(&handler));
+}
+
+#[test]
+fn a_single_member_with_a_full_disk_sends_no_heartbeat_and_can_be_backed_up() {
+    let mut member = Member::prepare();
+    let disk = SmallDisk::mount(member.directory());
+    let switch = Receiver::start();
+    member.set("[alert]", "heartbeat-url", &format!("{:?}", switch.url("/")));
+    member.set_data_dir(&disk.0.join("data")).run();
+    member.define("every", EVERY);
+    switch.wait_for(1);
+    let filler = disk.fill();
+    define_while_full(&member);
+    reported(std::slice::from_ref(&member), &["disk"], || {});
+
+    let file = member.directory().join("backup").display().to_string();
+    let said = member.cli(&["backup", &file]);
+    assert_eq!(said.code, Some(0), "{said:?}");
+    let said = Member::start().cli(&["restore", &file]);
+    assert!(said.out.contains("added task every"), "{said:?}");
+
+    holds(Duration::from_secs(65), "no more heartbeat comes", || match switch.count() {
+        1 => Ok(()),
+        count => Err(format!("{count} have come")),
+    });
+    fs::remove_file(&filler).expect("removed");
+    switch.wait_for(2);
 }
 
 #[test]

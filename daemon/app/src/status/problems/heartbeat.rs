@@ -22,7 +22,7 @@ use crate::App;
 const INTERVAL: Duration = Duration::from_mins(1);
 
 /// Alerting has stopped if all members have a problem of one of these kinds.
-const FATAL_EVERYWHERE: [&str; 4] = ["section", "influxdb", "subscription", "no-points"];
+const FATAL_EVERYWHERE: [&str; 5] = ["section", "disk", "influxdb", "subscription", "no-points"];
 
 #[derive(Default)]
 pub(super) struct Heartbeat {
