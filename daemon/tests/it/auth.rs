@@ -124,6 +124,44 @@ async fn a_browser_is_asked_for_the_login_that_the_status_page_needs() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_name_with_an_umlaut_logs_in_in_every_way() {
+    let mut daemon = guarded("[{name: jörg@example.com, password: pä, permissions: [read]}]");
+    daemon.set("[auth]", "user-header", "\"X-User\"");
+    daemon.set("[auth]", "sign-on-proxies", "[\"127.0.0.0/8\"]");
+    daemon.run().await;
+    for header in [
+        ("X-User", "jörg@example.com"),
+        ("Authorization", "Token jörg@example.com:pä"),
+        ("Authorization", &*basic("jörg@example.com:pä")),
+    ] {
+        let answer = request(daemon.http(), "GET", "/ui/alerts", &[header], b"").await;
+        assert_eq!(answer.status, 200, "{header:?}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_form_from_before_the_login_is_accepted_only_from_the_status_page() {
+    let mut daemon = guarded(USERS);
+    daemon.set("[auth]", "anonymous", "[\"read\"]");
+    daemon.run().await;
+    let page = request(daemon.http(), "GET", "/ui/new-silence?task=a", &[], b"").await.text();
+    let token =
+        page.split("name=\"token\" value=\"").nth(1).and_then(|rest| rest.split('"').next());
+    let form = format!("token={}&id=none", token.expect("a form"));
+    let login = basic("adm:pw");
+    let own = format!("http://{}", daemon.http());
+    for (origin, is_refused) in
+        [(Some(&*own), false), (Some("http://evil.example"), true), (None, true)]
+    {
+        let mut headers = vec![("Authorization", &*login)];
+        headers.extend(origin.map(|origin| ("Origin", origin)));
+        let answer =
+            request(daemon.http(), "POST", "/ui/end-silence", &headers, form.as_bytes()).await;
+        assert_eq!(answer.status == 403, is_refused, "{origin:?}: {}", answer.text());
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn the_token_of_the_data_directory_makes_the_first_users() {
     let mut daemon = running("").await;
     let admin = daemon.login();

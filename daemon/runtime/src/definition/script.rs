@@ -25,7 +25,7 @@ impl CheckedScript {
     pub fn permit(&self, right: &HostRight) -> TaskResult {
         let reads = self.plan.directories().map(|dir| format!("reads the files of {dir:?}"));
         let needs = reads.chain(actions(&self.plan).filter_map(|action| right.needed_by(&action)));
-        right.check(needs).map_err(TaskError::Forbidden)
+        right.check(needs).map_err(|denied| TaskError::Forbidden(denied.to_string()))
     }
 
     /// Returns the dbrps of the script or those of the request. Exactly one of them must have some.

@@ -11,12 +11,15 @@ use axum::response::Response;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use host::access::auth::Auth;
-use host::access::auth::jwt::Jwt;
+use host::access::auth::admin::AdminTokenError;
+use host::access::auth::jwt::{Jwt, JwtError};
+use host::access::auth::password_throttle::Busy;
 use host::access::auth::permissions::{Caller, Identity, Needs};
 use host::system::audit::Actor;
 use host::system::clock;
 use host::system::logging::Secret;
 use influx::subscription_plan::SUBSCRIBER;
+use runtime::cluster::member_handle::Gone;
 
 use super::ErrorPage;
 use super::request::Params;
@@ -40,8 +43,45 @@ const MAX_AUDITED: usize = 300;
 /// A refused request: the reason under which it is counted, and the response.
 struct Denied(&'static str, ApiError);
 
-fn unauthorized(reason: &'static str, text: impl ToString) -> Denied {
-    Denied(reason, ApiError::new(StatusCode::UNAUTHORIZED, text))
+/// The reason why credentials were not accepted.
+#[derive(Debug, thiserror::Error)]
+enum LoginError {
+    #[error("username required")]
+    NoUser,
+    #[error("authorization failed")]
+    WrongPassword,
+    /// The token is that of no subscription, or of a user that does not exist.
+    #[error("authorization failed")]
+    UnknownToken,
+    #[error(transparent)]
+    UserToken(#[from] JwtError),
+    /// On a member without users, where only admins have tokens.
+    #[error(transparent)]
+    NotAdmin(AdminTokenError),
+    /// On a member with users, where all errors of tokens begin as in the original.
+    #[error("invalid token: {0}")]
+    AdminToken(#[source] AdminTokenError),
+    #[error(transparent)]
+    Busy(#[from] Busy),
+    #[error(transparent)]
+    ShuttingDown(#[from] Gone),
+}
+
+impl LoginError {
+    /// The status is 503 if the credentials could not be checked, and so may be correct.
+    fn into_denied(self, remedy: &str) -> Denied {
+        let reason = match self {
+            Self::Busy(_) | Self::ShuttingDown(_) => {
+                return Denied("busy", ApiError::unavailable(self));
+            }
+            Self::NoUser => "none",
+            Self::WrongPassword => "password",
+            Self::UnknownToken | Self::UserToken(_) | Self::NotAdmin(_) | Self::AdminToken(_) => {
+                "token"
+            }
+        };
+        Denied(reason, ApiError::new(StatusCode::UNAUTHORIZED, format!("{self}: {remedy}")))
+    }
 }
 
 /// Refuses the request, or passes it on with its [`Caller`]. `next` runs on behalf of the caller,
@@ -203,82 +243,69 @@ async fn log_in(
         };
     match identity {
         Ok(identity) => caller.identity = identity,
-        Err(Denied(reason, mut error)) => {
-            if error.status == StatusCode::UNAUTHORIZED {
-                error.text = format!("{}: {}", error.text, remedy(app, needs));
-            }
-            return (caller, Some(Denied(reason, error)));
-        }
+        Err(error) => return (caller, Some(error.into_denied(&remedy(app, needs)))),
     }
     (caller, None)
 }
-
-const SHUTTING_DOWN: &str = "this member is shutting down";
 
 async fn identify(
     app: &App,
     credentials: Credentials,
     from: IpAddr,
     is_change: bool,
-) -> Result<Identity, Denied> {
-    let failed = |reason| unauthorized(reason, "authorization failed");
+) -> Result<Identity, LoginError> {
     match credentials {
         // Chronograf and the original's command line can only send passwords.
-        Credentials::Password(_, password) if app.admin_access.token.is(password.expose()) => {
+        Credentials::Password(_, token) | Credentials::Bearer(token)
+            if app.admin_access.token.is(token.expose()) =>
+        {
             Ok(Identity::Admin)
         }
-        Credentials::Password(name, _) if name.is_empty() => {
-            Err(unauthorized("none", "username required"))
-        }
+        Credentials::Password(name, _) if name.is_empty() => Err(LoginError::NoUser),
         Credentials::Password(name, password) => {
-            let user = app.auth.log_in(&name, password, from).await;
-            let user = user.map_err(|busy| Denied("busy", ApiError::unavailable(busy)))?;
-            user.map(Identity::User).ok_or_else(|| failed("password"))
+            let user = app.auth.log_in(&name, password, from).await?;
+            user.map(Identity::User).ok_or(LoginError::WrongPassword)
         }
         Credentials::Subscriber(token) => {
             let grant = app.auth.subscribers.find(token.expose());
-            grant.map(Identity::Subscriber).ok_or_else(|| failed("token"))
+            grant.map(Identity::Subscriber).ok_or(LoginError::UnknownToken)
         }
-        Credentials::Bearer(token) => {
-            let admin = check_admin(app, token.expose(), is_change).await;
-            let Err(why) = admin else { return Ok(Identity::Admin) };
-            if why == SHUTTING_DOWN {
-                return Err(Denied("busy", ApiError::unavailable(why)));
-            }
-            if app.auth.users.is_none() {
-                return Err(unauthorized("token", why));
-            }
-            let name = Jwt::parse(token.expose()).and_then(|jwt| match &*jwt.algorithm {
-                ADMIN_ALGORITHM => Err(format!("invalid token: {why}")),
-                _ => jwt.user(&app.auth.shared_secret, clock::now()),
-            });
-            let name = name.map_err(|error| unauthorized("token", error))?;
-            app.auth.user(&name).map(Identity::User).ok_or_else(|| failed("token"))
-        }
+        Credentials::Bearer(token) => identify_jwt(app, token.expose(), is_change).await,
     }
 }
 
-/// Accepts `admin.token`, and tokens that an admin key has signed for this cluster.
-async fn check_admin(app: &App, token: &str, is_change: bool) -> Result<(), &'static str> {
-    if app.admin_access.token.is(token) {
-        return Ok(());
+/// Accepts tokens that an admin key has signed for this cluster, and the tokens of users.
+async fn identify_jwt(app: &App, token: &str, is_change: bool) -> Result<Identity, LoginError> {
+    let not_admin = match app.admin_access.verify(token, clock::now()) {
+        // A reader may not know the cluster id yet: it comes from `GET /cluster`.
+        Ok(_) if !is_change => return Ok(Identity::Admin),
+        Ok(audience) => {
+            let cluster = app.member.look(member::Member::cluster).await?;
+            if audience.contains(&cluster.to_string()) {
+                return Ok(Identity::Admin);
+            }
+            AdminTokenError::OtherCluster
+        }
+        Err(error) => error,
+    };
+    if app.auth.users.is_none() {
+        return Err(LoginError::NotAdmin(not_admin));
     }
-    let audience = app.admin_access.verify(token, clock::now())?;
-    // A reader may not know the cluster id yet: it comes from `GET /cluster`.
-    if !is_change {
-        return Ok(());
+
+    let jwt = Jwt::parse(token)?;
+    if jwt.algorithm == ADMIN_ALGORITHM {
+        return Err(LoginError::AdminToken(not_admin));
     }
-    match app.member.look(member::Member::cluster).await {
-        Ok(cluster) if audience.contains(&cluster.to_string()) => Ok(()),
-        Ok(_) => Err("the token is for another cluster"),
-        Err(_) => Err(SHUTTING_DOWN),
-    }
+    let name = jwt.user(&app.auth.shared_secret, clock::now())?;
+    app.auth.user(&name).map(Identity::User).ok_or(LoginError::UnknownToken)
 }
 
 impl Credentials {
     /// Reads the `Authorization` header, or else the query parameters `u` and `p`.
     fn of(headers: &HeaderMap, uri: &Uri) -> Option<Self> {
-        let header = headers.get(header::AUTHORIZATION).and_then(|v| v.to_str().ok());
+        // `HeaderValue::to_str` would accept only ASCII, and `Token USER:PASSWORD` is not encoded.
+        let header = headers.get(header::AUTHORIZATION);
+        let header = header.and_then(|value| str::from_utf8(value.as_bytes()).ok());
         header.and_then(Self::of_header).or_else(|| {
             let params = Params::of(uri);
             let user = params.get("u");
@@ -342,6 +369,9 @@ mod tests {
             ("Bearer abc", "?u=x&p=y", Some(Credentials::Bearer(Secret::new("abc")))),
             ("Basic fnN1YnNjcmliZXI6dG9r", "", Some(Credentials::Subscriber(Secret::new("tok")))),
             ("Token adm:p w", "", password("adm", "p w")),
+            ("Token jörg:pä", "", password("jörg", "pä")),
+            ("Basic asO2cmc6cMOk", "", password("jörg", "pä")),
+            ("", "?u=j%C3%B6rg&p=p%C3%A4", password("jörg", "pä")),
             ("Bearer adm:pw", "", password("adm", "pw")),
             ("Token abc", "", Some(Credentials::Bearer(Secret::new("abc")))),
             ("Digest adm:pw", "", None),
@@ -352,6 +382,20 @@ mod tests {
             }
             let uri = format!("/kapacitor/v1/tasks{query}").parse().expect("a URI");
             assert_eq!(Credentials::of(&headers, &uri), expect, "{header} {query}");
+        }
+    }
+
+    #[test]
+    fn a_login_that_could_not_be_checked_is_not_called_wrong() {
+        for (error, reason, status, text) in [
+            (Gone.into(), "busy", 503, "this member is shutting down"),
+            (Busy.into(), "busy", 503, "too many logins are being checked; try again"),
+            (LoginError::NoUser, "none", 401, "username required: log in"),
+            (LoginError::WrongPassword, "password", 401, "authorization failed: log in"),
+            (JwtError::NoExpiry.into(), "token", 401, "token expiration required: log in"),
+        ] {
+            let Denied(counted, error) = error.into_denied("log in");
+            assert_eq!((counted, error.status.as_u16(), &*error.text), (reason, status, text));
         }
     }
 

@@ -185,6 +185,6 @@ fn check(mut spec: HandlerSpec, right: &HostRight) -> TaskResult<Arc<HandlerSpec
         error => TaskError::Invalid(error.to_string()),
     })?;
     let permitted = right.check(right.needed_by(handler.action()));
-    permitted.map_err(|why| TaskError::Forbidden(spec.redact(&why)))?;
+    permitted.map_err(|why| TaskError::Forbidden(spec.redact(&why.to_string())))?;
     Ok(spec)
 }

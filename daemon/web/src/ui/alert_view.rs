@@ -9,7 +9,6 @@ mod values;
 use alert::{AnonymousTopic, CurrentAlert, Level};
 use app::App;
 use axum::Extension;
-use axum::body::Bytes;
 use axum::response::Redirect;
 use host::access::auth::permissions::{Caller, Identity, Needs};
 use host::system::clock;
@@ -87,7 +86,7 @@ pub(super) async fn show(app: AppState, caller: Extension<Caller>, params: Param
 pub(super) async fn end(
     app: AppState,
     caller: Extension<Caller>,
-    body: Bytes,
+    body: form::Submission,
 ) -> PageResult<Redirect> {
     let fields = form::read(&app, &caller, &body).await?;
     alerts::end_one(&app, &caller, fields.get("topic").into(), fields.get("id").into()).await?;
@@ -98,7 +97,7 @@ pub(super) async fn end(
 pub(super) async fn acknowledge(
     app: AppState,
     caller: Extension<Caller>,
-    body: Bytes,
+    body: form::Submission,
 ) -> PageResult<Redirect> {
     let fields = form::read(&app, &caller, &body).await?;
     let ids = [fields.get("id").into()].into();

@@ -5,7 +5,6 @@ use std::collections::BTreeSet;
 use app::App;
 use app::status::alerts::{AlertSnapshot, ListedAlert, Selection};
 use axum::Extension;
-use axum::body::Bytes;
 use axum::response::Redirect;
 use client::alerts::AlertState;
 use host::access::auth::permissions::Caller;
@@ -23,7 +22,7 @@ use crate::api::{AppState, acknowledgements};
 pub(super) async fn acknowledge(
     app: AppState,
     caller: Extension<Caller>,
-    body: Bytes,
+    body: form::Submission,
 ) -> PageResult<Redirect> {
     let fields = form::read(&app, &caller, &body).await?;
     let filter = AlertFilter::parse(&fields)?;
@@ -44,7 +43,7 @@ pub(super) async fn acknowledge(
 pub(super) async fn end(
     app: AppState,
     caller: Extension<Caller>,
-    body: Bytes,
+    body: form::Submission,
 ) -> PageResult<Redirect> {
     let filter = AlertFilter::parse(&form::read(&app, &caller, &body).await?)?;
     let snapshot = AlertSnapshot::take(&app).await?;

@@ -1,7 +1,6 @@
 //! `/ui/new-silence?edit=ID`: the fields that extend or edit a silence, and saving them.
 
 use axum::Extension;
-use axum::body::Bytes;
 use axum::response::Redirect;
 use host::access::auth::permissions::Caller;
 use maud::{Markup, html};
@@ -51,7 +50,7 @@ pub(super) fn fields(silence: &Silence, now: Time) -> Markup {
 pub(super) async fn save(
     app: AppState,
     caller: Extension<Caller>,
-    body: Bytes,
+    body: form::Submission,
 ) -> PageResult<Redirect> {
     let fields = form::read(&app, &caller, &body).await?;
     let edit = SilenceEdit {

@@ -2,9 +2,16 @@
 //!
 //! The token is signed with a key derived from the cluster's key, so any member accepts it, also
 //! behind a load balancer. It is valid for one user and a limited time.
+//!
+//! A browser that has asked for a login sends the form again, with the token of the anonymous
+//! user. Anyone can get that token, so it counts for another user only if the request has an
+//! `Origin`, which `api::frame` has checked.
 
 use app::App;
-use axum::http::StatusCode;
+use axum::body::Bytes;
+use axum::extract::rejection::BytesRejection;
+use axum::extract::{FromRequest, Request};
+use axum::http::{StatusCode, header};
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use host::access::auth::permissions::Caller;
@@ -18,6 +25,21 @@ use crate::api::request::Params;
 use crate::api::response::ApiError;
 
 const VALIDITY: Duration = Duration::from_secs(12 * 3600);
+
+/// The request of a submitted form, before its token is checked.
+pub(super) struct Submission {
+    body: Bytes,
+    has_origin: bool,
+}
+
+impl<State: Send + Sync> FromRequest<State> for Submission {
+    type Rejection = BytesRejection;
+
+    async fn from_request(request: Request, state: &State) -> Result<Self, BytesRejection> {
+        let has_origin = request.headers().contains_key(header::ORIGIN);
+        Ok(Self { body: Bytes::from_request(request, state).await?, has_origin })
+    }
+}
 
 /// The hidden field with the token.
 pub(super) async fn token_field(app: &App, caller: &Caller) -> PageResult<Markup> {
@@ -38,9 +60,11 @@ pub(super) fn comment_field(id: &str) -> Markup {
 }
 
 /// Returns the fields of a submitted form, if its token is valid.
-pub(super) async fn read(app: &App, caller: &Caller, body: &[u8]) -> PageResult<Params> {
-    let fields = Params(form_urlencoded::parse(body).into_owned().collect());
-    if verify(&signing_key(app).await?, caller.name(), fields.get("token"), clock::now()) {
+pub(super) async fn read(app: &App, caller: &Caller, form: &Submission) -> PageResult<Params> {
+    let fields = Params(form_urlencoded::parse(&form.body).into_owned().collect());
+    let key = signing_key(app).await?;
+    let is_for = |user| verify(&key, user, fields.get("token"), clock::now());
+    if is_for(caller.name()) || (form.has_origin && is_for("")) {
         return Ok(fields);
     }
     let text =

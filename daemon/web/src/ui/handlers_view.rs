@@ -9,7 +9,6 @@ use std::sync::Arc;
 use alert::{HandlerName, HandlerSpec};
 use app::status::history;
 use axum::Extension;
-use axum::body::Bytes;
 use host::access::auth::permissions::Caller;
 use host::system::clock;
 use maud::{Markup, html};
@@ -59,7 +58,11 @@ pub(super) async fn show(app: AppState, caller: Extension<Caller>, params: Param
 }
 
 /// `POST /ui/test-handler`
-pub(super) async fn test(app: AppState, caller: Extension<Caller>, body: Bytes) -> PageResult {
+pub(super) async fn test(
+    app: AppState,
+    caller: Extension<Caller>,
+    body: form::Submission,
+) -> PageResult {
     let fields = form::read(&app, &caller, &body).await?;
     let name = HandlerName { topic: fields.get("topic").into(), handler: fields.get("id").into() };
     let failure = handler_tests::send(&app, &caller, name.clone()).await?;

@@ -8,7 +8,6 @@ use alert::{AnonymousTopic, HandlerName, Level};
 use app::App;
 use app::status::incidents;
 use axum::Extension;
-use axum::body::Bytes;
 use axum::response::Redirect;
 use host::access::auth::permissions::Caller;
 use host::system::clock;
@@ -217,7 +216,7 @@ pub(super) async fn show_message(
 pub(super) async fn acknowledge_message(
     app: AppState,
     caller: Extension<Caller>,
-    body: Bytes,
+    body: form::Submission,
 ) -> PageResult<Redirect> {
     let fields = form::read(&app, &caller, &body).await?;
     let at: Time = fields.get("at").parse().map_err(ApiError::bad)?;

@@ -6,7 +6,6 @@
 use app::App;
 use app::status::alerts::AlertSnapshot;
 use axum::Extension;
-use axum::body::Bytes;
 use axum::http::{HeaderMap, header};
 use axum::response::Redirect;
 use host::access::auth::permissions::Caller;
@@ -112,7 +111,7 @@ pub(super) async fn preview(
 pub(super) async fn create(
     app: AppState,
     caller: Extension<Caller>,
-    body: Bytes,
+    body: form::Submission,
 ) -> PageResult<Redirect> {
     let fields = form::read(&app, &caller, &body).await?;
     let begin = parse_time(fields.get("from"))?.unwrap_or_else(clock::now);

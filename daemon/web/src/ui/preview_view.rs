@@ -62,7 +62,7 @@ pub(super) async fn run(
     caller: Extension<Caller>,
     right: Extension<HostRight>,
     params: Params,
-    body: Bytes,
+    body: form::Submission,
 ) -> PageResult {
     let fields = form::read(&app, &caller, &body).await?;
     let mut view = View::open(app.0, &caller, &params).await?;

@@ -8,7 +8,6 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use app::status::alerts::{AlertSnapshot, ListedAlert, Selection};
 use axum::Extension;
-use axum::body::Bytes;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse as _, Redirect, Response};
 use host::access::auth::permissions::Caller;
@@ -95,7 +94,11 @@ pub(super) fn controls(filter: &AlertFilter, best: Grouping<'_>, token: &Markup)
 }
 
 /// `POST /ui/selected-rows`
-pub(super) async fn submit(app: AppState, caller: Extension<Caller>, body: Bytes) -> PageResult {
+pub(super) async fn submit(
+    app: AppState,
+    caller: Extension<Caller>,
+    body: form::Submission,
+) -> PageResult {
     let fields = form::read(&app, &caller, &body).await?;
     let filter = AlertFilter::parse(&fields)?;
     let selection = Selection::resolve(&app, &filter.selector).await?;

@@ -4,7 +4,6 @@ use std::cmp::Reverse;
 
 use app::status::alerts::AlertSnapshot;
 use axum::Extension;
-use axum::body::Bytes;
 use axum::response::Redirect;
 use host::access::auth::permissions::Caller;
 use maud::{Markup, html};
@@ -41,7 +40,7 @@ pub(super) async fn show(app: AppState, caller: Extension<Caller>, params: Param
 pub(super) async fn end(
     app: AppState,
     caller: Extension<Caller>,
-    body: Bytes,
+    body: form::Submission,
 ) -> PageResult<Redirect> {
     let fields = form::read(&app, &caller, &body).await?;
     silences::end_now(&app, fields.get("id").to_owned()).await?;

@@ -10,7 +10,7 @@ use parking_lot::RwLock;
 use serde::Deserialize;
 use serde_json::Value as Json;
 
-use super::jwt::Jwt;
+use super::jwt::{Jwt, JwtError};
 use crate::config::keys::AdminKey;
 use crate::system::logging::Secret;
 
@@ -18,6 +18,23 @@ pub struct AdminAccess {
     pub token: Secret,
     pub token_file: PathBuf,
     pub admin_keys: RwLock<Vec<AdminKey>>,
+}
+
+/// The reason why a token is not that of an admin.
+#[derive(Debug, thiserror::Error)]
+pub enum AdminTokenError {
+    #[error("wrong token")]
+    NoJwt(#[from] JwtError),
+    #[error("wrong token")]
+    OtherAlgorithm,
+    #[error("the token is not signed by an admin key")]
+    UnknownKey,
+    #[error("the token has invalid claims")]
+    InvalidClaims,
+    #[error("the token has expired")]
+    Expired,
+    #[error("the token is for another cluster")]
+    OtherCluster,
 }
 
 #[derive(Deserialize)]
@@ -34,18 +51,19 @@ impl AdminAccess {
     }
 
     /// Checks the signature and expiry of a token. Returns the ids of the clusters that it is for.
-    pub fn verify(&self, token: &str, now: Time) -> Result<Vec<String>, &'static str> {
-        let jwt = Jwt::parse(token).map_err(|_| "wrong token")?;
-        let signature = Signature::from_slice(&jwt.signature).map_err(|_| "wrong token")?;
+    pub fn verify(&self, token: &str, now: Time) -> Result<Vec<String>, AdminTokenError> {
+        let jwt = Jwt::parse(token)?;
+        let signature =
+            Signature::from_slice(&jwt.signature).map_err(|_| AdminTokenError::OtherAlgorithm)?;
         let verifies = |key: &AdminKey| {
             VerifyingKey::from_bytes(&key.0)
                 .is_ok_and(|key| key.verify(jwt.signed.as_bytes(), &signature).is_ok())
         };
         if !self.admin_keys.read().iter().any(verifies) {
-            return Err("the token is not signed by an admin key");
+            return Err(AdminTokenError::UnknownKey);
         }
-        match jwt.claims().ok_or("the token has invalid claims")? {
-            Claims { exp, .. } if exp <= now.0 / 1_000_000_000 => Err("the token has expired"),
+        match jwt.claims().ok_or(AdminTokenError::InvalidClaims)? {
+            Claims { exp, .. } if exp <= now.0 / 1_000_000_000 => Err(AdminTokenError::Expired),
             Claims { aud: Json::String(cluster), .. } => Ok(vec![cluster]),
             Claims { aud, .. } => Ok(serde_json::from_value(aud).unwrap_or_default()),
         }
@@ -89,7 +107,8 @@ mod tests {
             (jwt(&key, r#"{"aud":"a"}"#), Err("the token has invalid claims")),
         ] {
             let clusters = access.verify(&token, Time(10_000_000_000)).map(|all| all.join(" "));
-            assert_eq!(clusters, expect.map(str::to_owned), "{token}");
+            let clusters = clusters.map_err(|error| error.to_string());
+            assert_eq!(clusters.as_deref().map_err(String::as_str), expect, "{token}");
         }
     }
 }

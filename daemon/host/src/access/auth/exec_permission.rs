@@ -5,6 +5,7 @@
 //! everybody. Each task and topic handler stores whether its authors had it. Definitions in the
 //! configuration and in the load directory have it, and the members of a cluster trust each other.
 
+use std::fmt;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -24,6 +25,22 @@ pub struct HostRight {
     /// Explains how to get the permission. Empty if the request declined it.
     remedy: &'static str,
     data_dir: Arc<Path>,
+}
+
+/// A definition lacks the permission `exec`.
+#[derive(Debug, thiserror::Error)]
+pub struct ExecDenied {
+    /// The actions that need it.
+    actions: Vec<String>,
+    /// See [`HostRight::remedy`].
+    remedy: &'static str,
+}
+
+impl fmt::Display for ExecDenied {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "it {}, which needs the permission \"exec\"", self.actions.join(", "))?;
+        if self.remedy.is_empty() { Ok(()) } else { write!(f, ": {}", self.remedy) }
+    }
 }
 
 const REMEDY: &str = "log in as a user who has it, run kapacitor on the member's host as a user who can read admin.token in \
@@ -71,13 +88,9 @@ impl HostRight {
     }
 
     /// Rejects a definition that lacks the permission. `needs` describes the actions that need it.
-    pub fn check(&self, needs: impl IntoIterator<Item = String>) -> Result<(), String> {
-        let needs: Vec<String> = needs.into_iter().filter(|_| !self.is_full).collect();
-        if needs.is_empty() {
-            return Ok(());
-        }
-        let text = format!("it {}, which needs the permission \"exec\"", needs.join(", "));
-        Err(if self.remedy.is_empty() { text } else { format!("{text}: {}", self.remedy) })
+    pub fn check(&self, needs: impl IntoIterator<Item = String>) -> Result<(), ExecDenied> {
+        let actions: Vec<String> = needs.into_iter().filter(|_| !self.is_full).collect();
+        if actions.is_empty() { Ok(()) } else { Err(ExecDenied { actions, remedy: self.remedy }) }
     }
 }
 

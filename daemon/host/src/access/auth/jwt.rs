@@ -10,7 +10,30 @@ use serde_json::{Map, Value as Json};
 
 use crate::system::logging::Secret;
 
-const MALFORMED: &str = "invalid token: token is malformed";
+/// The reason why a token names no user.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum JwtError {
+    #[error("invalid token: token contains an invalid number of segments")]
+    Segments,
+    #[error("invalid token: token is malformed")]
+    Malformed,
+    #[error("invalid token: unexpected signing method: {0}")]
+    Algorithm(String),
+    #[error("invalid token: this member has no [http] shared-secret to verify it with")]
+    NoSecret,
+    #[error("invalid token: signature is invalid")]
+    Signature,
+    #[error("token expiration required")]
+    NoExpiry,
+    #[error("invalid token: token is expired")]
+    Expired,
+    #[error("invalid token: token is not valid yet")]
+    NotYetValid,
+    #[error("username in token must be a string")]
+    NoUser,
+    #[error("token must contain a username")]
+    EmptyUser,
+}
 
 /// A parsed token that has not been verified.
 pub struct Jwt<'a> {
@@ -23,15 +46,15 @@ pub struct Jwt<'a> {
 }
 
 impl<'a> Jwt<'a> {
-    pub fn parse(text: &'a str) -> Result<Self, String> {
+    pub fn parse(text: &'a str) -> Result<Self, JwtError> {
         let [head, claims, signature] = text.splitn(4, '.').collect::<Vec<_>>()[..] else {
-            return Err("invalid token: token contains an invalid number of segments".into());
+            return Err(JwtError::Segments);
         };
-        let head: Json = decode(head).ok_or(MALFORMED)?;
+        let head: Json = decode(head).ok_or(JwtError::Malformed)?;
         Ok(Self {
-            algorithm: head["alg"].as_str().ok_or(MALFORMED)?.to_owned(),
+            algorithm: head["alg"].as_str().ok_or(JwtError::Malformed)?.to_owned(),
             signed: &text[..text.len() - signature.len() - 1],
-            signature: URL_SAFE_NO_PAD.decode(signature).map_err(|_| MALFORMED)?,
+            signature: URL_SAFE_NO_PAD.decode(signature).map_err(|_| JwtError::Malformed)?,
             claims,
         })
     }
@@ -41,33 +64,32 @@ impl<'a> Jwt<'a> {
     }
 
     /// Verifies the token with the shared secret, and returns the name of its user.
-    pub fn user(&self, secret: &Secret, now: Time) -> Result<String, String> {
-        let invalid = |why: &str| Err(format!("invalid token: {why}"));
+    pub fn user(&self, secret: &Secret, now: Time) -> Result<String, JwtError> {
         let algorithm = match &*self.algorithm {
             "HS256" => hmac::HMAC_SHA256,
             "HS384" => hmac::HMAC_SHA384,
             "HS512" => hmac::HMAC_SHA512,
-            other => return invalid(&format!("unexpected signing method: {other}")),
+            other => return Err(JwtError::Algorithm(other.to_owned())),
         };
         if secret.is_empty() {
-            return invalid("this member has no [http] shared-secret to verify it with");
+            return Err(JwtError::NoSecret);
         }
         let key = hmac::Key::new(algorithm, secret.expose().as_bytes());
         if hmac::verify(&key, self.signed.as_bytes(), &self.signature).is_err() {
-            return invalid("signature is invalid");
+            return Err(JwtError::Signature);
         }
-        let claims: Map<String, Json> = self.claims().ok_or(MALFORMED)?;
+        let claims: Map<String, Json> = self.claims().ok_or(JwtError::Malformed)?;
         let seconds = |name: &str| claims.get(name).and_then(Json::as_f64);
         let now = now.0 as f64 / 1e9;
-        if seconds("exp").filter(|exp| *exp > 0.0).ok_or("token expiration required")? <= now {
-            return invalid("token is expired");
+        if seconds("exp").filter(|exp| *exp > 0.0).ok_or(JwtError::NoExpiry)? <= now {
+            return Err(JwtError::Expired);
         }
         if seconds("nbf").is_some_and(|from| from > now) {
-            return invalid("token is not valid yet");
+            return Err(JwtError::NotYetValid);
         }
         match claims.get("username").and_then(Json::as_str) {
-            None => Err("username in token must be a string".into()),
-            Some("") => Err("token must contain a username".into()),
+            None => Err(JwtError::NoUser),
+            Some("") => Err(JwtError::EmptyUser),
             Some(name) => Ok(name.to_owned()),
         }
     }
@@ -126,7 +148,7 @@ mod tests {
             let got = Jwt::parse(&token).and_then(|jwt| jwt.user(&Secret::new(secret), now));
             match (got, expect) {
                 (Ok(name), Ok(expect)) => assert_eq!(name, expect),
-                (Err(text), Err(part)) => assert!(text.contains(part), "{text}"),
+                (Err(error), Err(part)) => assert!(error.to_string().contains(part), "{error}"),
                 (got, expect) => panic!("{token}: {got:?}, not {expect:?}"),
             }
         }

@@ -32,7 +32,8 @@ impl Proxies {
     /// neither counts.
     pub fn user<'a>(&self, peer: IpAddr, headers: &'a HeaderMap) -> Option<&'a str> {
         let mut names = headers.get_all(self.user_header.as_ref()?).iter();
-        let name = names.next()?.to_str().ok()?;
+        // `HeaderValue::to_str` would accept only ASCII.
+        let name = str::from_utf8(names.next()?.as_bytes()).ok()?;
         let may_name = self.sign_on.iter().any(|network| network.contains(&peer));
         (may_name && !name.is_empty() && names.next().is_none()).then_some(name)
     }
@@ -70,7 +71,8 @@ mod tests {
             Option<&'static str>,
             &'static str,
         );
-        let cases: [Case; 8] = [
+        let cases: [Case; 9] = [
+            ("10.0.0.1", &["jörg@example.com"], "", Some("jörg@example.com"), "10.0.0.1"),
             ("10.0.0.2", &["ann"], "192.0.2.1", None, "192.0.2.1"),
             ("10.0.0.1", &["ann"], "192.0.2.1", Some("ann"), "192.0.2.1"),
             ("10.0.1.1", &["ann"], "192.0.2.1", None, "10.0.1.1"),

@@ -181,7 +181,10 @@ fn build(
     let hidden = |error: String| anyhow::Error::msg(hide_options(&new, error));
     let handler = Handler::compile(new.clone())
         .map_err(|error| anyhow::Error::msg(describe_error(&new, &error)))?;
-    scope.right.check(scope.right.needed_by(handler.action())).map_err(hidden)?;
+    scope
+        .right
+        .check(scope.right.needed_by(handler.action()))
+        .map_err(|denied| hidden(denied.to_string()))?;
     Ok(Some(handler))
 }
 
