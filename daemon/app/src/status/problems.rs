@@ -54,6 +54,12 @@ pub struct Problem {
     pub kind: String,
     /// The affected object, such as `task cpu`.
     pub subject: String,
+    /// The task that is the subject, if any.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) task: Option<Str>,
+    /// The topic that is the subject, or that of the handler that cannot deliver.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) topic: Option<Str>,
     pub since: Time,
     /// Number of occurrences, or 1 if they cannot be counted.
     pub(crate) count: u64,
@@ -150,9 +156,9 @@ impl Problems {
         let list = self.lock();
         let mut found = BTreeMap::new();
         let mut add = |problem: &Problem, place: &str| {
-            if let Some(id) = problem.subject.strip_prefix("task ") {
+            if let Some(id) = &problem.task {
                 let text = || format!("{}; {}{place}", problem.text, problem.remedy);
-                found.entry(id.to_owned()).or_insert_with(text);
+                found.entry(id.to_string()).or_insert_with(text);
             }
         };
         list.lasting().for_each(|(_, problem)| add(problem, ""));
@@ -172,7 +178,7 @@ impl ProblemList {
         self.delivered_by_others.retain(|_, at| now.since(*at).to_std() < REMEMBERED);
         let before = std::mem::take(&mut self.own);
         self.finals.clear();
-        for (kind, Symptom { subject, count, text, remedy, is_final }) in found {
+        for (kind, Symptom { subject, task, topic, count, text, remedy, is_final }) in found {
             let key = (kind, subject.clone());
             if is_final {
                 self.finals.insert(key.clone());
@@ -180,7 +186,7 @@ impl ProblemList {
             let since = before.get(&key).map_or(now, |problem| problem.since.min(now));
             let text = text.chars().take(MAX_TEXT).collect();
             let kind = KINDS[kind].name.to_owned();
-            let problem = Problem { kind, subject, since, count, text, remedy };
+            let problem = Problem { kind, subject, task, topic, since, count, text, remedy };
             self.own.entry(key).or_insert(problem);
         }
     }
@@ -205,6 +211,8 @@ impl ProblemList {
                 let more = of_kind.len() - MAX_PER_KIND;
                 problems.push(Problem {
                     subject: String::new(),
+                    task: None,
+                    topic: None,
                     count: more as u64,
                     text: format!("{more} more problems of kind {}", next.kind),
                     remedy: "fix the listed ones first".to_owned(),

@@ -76,7 +76,7 @@ impl ProblemAlerts {
 /// An alert about a handler of this topic would be sent by that handler, and could keep making it
 /// fail. The heartbeat stops instead.
 fn would_loop(ClusterProblem { problem, .. }: &ClusterProblem) -> bool {
-    let is_own = problem.subject.strip_suffix(TOPIC).is_some_and(|start| start.ends_with("topic "));
+    let is_own = problem.topic.as_deref() == Some(TOPIC);
     is_own && (problem.kind == RECEIVER || problem.kind == "no-handler")
 }
 

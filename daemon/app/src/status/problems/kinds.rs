@@ -9,8 +9,9 @@ use member::{Readiness, SharedId};
 use model::{Str, Time};
 use notify::Silence;
 use replica::{Cause, Gap};
+use rpc::SpecKey;
 use rules::deploy::load_directory::LoadError;
-use rules::inspect::findings::FindingKind;
+use rules::inspect::findings::{Finding, FindingKind};
 use rules::tasks::restart_crashed::TaskCrashes;
 
 use super::REMEMBERED;
@@ -39,8 +40,11 @@ type Find = fn(&Observation<'_>) -> Vec<Symptom>;
 /// Something that is wrong at this moment.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Symptom {
-    /// With `task ID`, it also appears in the `Problem:` line of `kapacitor show ID`.
     pub(super) subject: String,
+    /// With a task, it also appears in the `Problem:` line of `kapacitor show ID`.
+    pub(super) task: Option<Str>,
+    /// See [`Problem::topic`](super::Problem::topic).
+    pub(super) topic: Option<Str>,
     pub(super) count: u64,
     pub(super) text: String,
     pub(super) remedy: String,
@@ -108,7 +112,23 @@ pub(super) fn symptom(
     remedy: &str,
 ) -> Symptom {
     let remedy = remedy.to_owned();
-    Symptom { subject: subject.into(), count: 1, text: text.into(), remedy, is_final: false }
+    Symptom {
+        subject: subject.into(),
+        task: None,
+        topic: None,
+        count: 1,
+        text: text.into(),
+        remedy,
+        is_final: false,
+    }
+}
+
+pub(super) fn task_symptom(id: &str, text: String, remedy: &str) -> Symptom {
+    Symptom { task: Some(id.into()), ..symptom(format!("task {id}"), text, remedy) }
+}
+
+fn finding_symptom((id, finding): &(Str, Finding)) -> Symptom {
+    task_symptom(id, format!("task {id}: {}", finding.text), &finding.remedy)
 }
 
 fn receivers(seen: &Observation<'_>) -> Vec<Symptom> {
@@ -121,6 +141,7 @@ fn receivers(seen: &Observation<'_>) -> Vec<Symptom> {
         Symptom {
             count: lost.max(1),
             is_final: counters.is_final,
+            topic: Some(counters.topic.clone()),
             ..symptom(handler, text, remedy)
         }
     });
@@ -142,7 +163,11 @@ fn unrouted_alerts(seen: &Observation<'_>) -> Vec<Symptom> {
     let found = seen.member.unrouted.iter().map(|(topic, (example, count))| {
         let others = if *count > 1 { format!(" and {} more", count - 1) } else { String::new() };
         let text = format!("no handler of topic {topic} matches the alert {example}{others}");
-        Symptom { count: *count, ..symptom(format!("topic {topic}"), text, remedy) }
+        Symptom {
+            count: *count,
+            topic: Some(topic.clone()),
+            ..symptom(format!("topic {topic}"), text, remedy)
+        }
     });
     found.collect()
 }
@@ -192,7 +217,7 @@ fn crashed_tasks(seen: &Observation<'_>) -> Vec<Symptom> {
                 times(count),
                 crashes.last
             );
-            Symptom { count, ..symptom(format!("task {id}"), text, remedy) }
+            Symptom { count, ..task_symptom(&id, text, remedy) }
         });
     found.collect()
 }
@@ -204,11 +229,10 @@ fn times(count: u64) -> String {
 fn sections(seen: &Observation<'_>) -> Vec<Symptom> {
     let tasks =
         seen.audit.tasks.iter().filter(|(_, finding)| finding.kind == FindingKind::MissingSection);
-    let all = tasks.chain(&seen.audit.handlers);
-    all.map(|(subject, finding)| {
+    let handlers = seen.audit.handlers.iter().map(|(subject, finding)| {
         symptom(subject, format!("{subject}: {}", finding.text), &finding.remedy)
-    })
-    .collect()
+    });
+    tasks.map(finding_symptom).chain(handlers).collect()
 }
 
 fn disk(seen: &Observation<'_>) -> Vec<Symptom> {
@@ -274,7 +298,7 @@ fn silent_databases(seen: &Observation<'_>) -> Vec<Symptom> {
 fn stopped_tasks(seen: &Observation<'_>) -> Vec<Symptom> {
     let found = seen.app.tasks.stopped().into_iter().map(|(id, why)| {
         let text = format!("task {id} is not running: {why}");
-        symptom(format!("task {id}"), text, "fix the error, then enable the task again")
+        task_symptom(&id, text, "fix the error, then enable the task again")
     });
     found.collect()
 }
@@ -283,7 +307,7 @@ fn failing_tasks(seen: &Observation<'_>) -> Vec<Symptom> {
     let remedy = "fix the script, or the program that writes the points";
     let found = seen.failing_tasks.iter().map(|(id, failure)| {
         let text = format!("task {id} fails on every input of {}: {}", failure.node, failure.error);
-        Symptom { count: failure.messages, ..symptom(format!("task {id}"), text, remedy) }
+        Symptom { count: failure.messages, ..task_symptom(id, text, remedy) }
     });
     found.collect()
 }
@@ -291,10 +315,7 @@ fn failing_tasks(seen: &Observation<'_>) -> Vec<Symptom> {
 fn definitions(seen: &Observation<'_>) -> Vec<Symptom> {
     let others = [FindingKind::MissingSection, FindingKind::NoDataYet];
     let all = seen.audit.tasks.iter().filter(|(_, finding)| !others.contains(&finding.kind));
-    all.map(|(subject, finding)| {
-        symptom(subject, format!("{subject}: {}", finding.text), &finding.remedy)
-    })
-    .collect()
+    all.map(finding_symptom).collect()
 }
 
 fn missing_tasks(seen: &Observation<'_>) -> Vec<Symptom> {
@@ -302,7 +323,7 @@ fn missing_tasks(seen: &Observation<'_>) -> Vec<Symptom> {
         "define and enable it there too, or remove share-definitions = false from [cluster]";
     let found = seen.member.missing_tasks.iter().map(|(id, members)| {
         let text = format!("task {id} is not running on {}", members.join(", "));
-        symptom(format!("task {id}"), text, remedy)
+        task_symptom(id, text, remedy)
     });
     found.collect()
 }
@@ -339,7 +360,7 @@ fn lacking_history(seen: &Observation<'_>) -> Vec<Symptom> {
     let remedy = "wait, or shorten its period; if InfluxDB has the points, raise [task] catch-up and reload the task";
     let found = seen.lacking_history.iter().map(|(id, until)| {
         let text = format!("task {id} cannot alert until {until}, because it lacks history");
-        symptom(format!("task {id}"), text, remedy)
+        task_symptom(id, text, remedy)
     });
     found.collect()
 }
@@ -354,12 +375,12 @@ fn gaps(seen: &Observation<'_>) -> Vec<Symptom> {
         let second = |time: Time| time.truncate(model::Duration::from_secs(1));
         let from = second(gaps.iter().map(|(_, gap)| gap.from).min()?);
         let until = second(gaps.iter().map(|(_, gap)| gap.until).max()?);
-        let (subject, tasks) = match gaps[..] {
-            [(task, _)] => (format!("task {task}"), format!("task {task} has")),
-            _ => (why.to_owned(), format!("{} tasks have", gaps.len())),
+        let missed = format!("not seen the points from {from} to {until}: {why}");
+        let found = match gaps[..] {
+            [(task, _)] => task_symptom(task, format!("task {task} has {missed}"), remedy),
+            _ => symptom(why, format!("{} tasks have {missed}", gaps.len()), remedy),
         };
-        let text = format!("{tasks} not seen the points from {from} to {until}: {why}");
-        Some(Symptom { count: gaps.len() as u64, ..symptom(subject, text, remedy) })
+        Some(Symptom { count: gaps.len() as u64, ..found })
     };
     by_reason.into_iter().filter_map(describe).collect()
 }
@@ -401,7 +422,7 @@ fn point_times(seen: &Observation<'_>) -> Vec<Symptom> {
         let series: BTreeSet<String> = dropped.iter().map(describe).collect();
         let series = series.into_iter().collect::<Vec<_>>().join("; ");
         let text = format!("task {id} keeps dropping points because of their times: {series}");
-        Symptom { count: dropped.len() as u64, ..symptom(format!("task {id}"), text, &remedy) }
+        Symptom { count: dropped.len() as u64, ..task_symptom(id, text, &remedy) }
     });
     found.collect()
 }
@@ -471,7 +492,10 @@ fn two_sources(seen: &Observation<'_>) -> Vec<Symptom> {
     let remedy = "remove the file and send SIGHUP, or delete the definition on a member without the file and give every member the file";
     let found = seen.audit.two_sources.iter().map(|key| {
         let text = format!("{key} is defined both in a load directory and for the whole cluster, so members may use different scripts");
-        symptom(key.to_string(), text, remedy)
+        match key {
+            SpecKey::Task { id } => task_symptom(id, text, remedy),
+            _ => symptom(key.to_string(), text, remedy),
+        }
     });
     found.collect()
 }

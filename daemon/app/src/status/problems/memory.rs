@@ -4,7 +4,7 @@
 use model::{ByteSize, Duration};
 use rules::tasks::memory_limit::Usage;
 
-use super::kinds::{Symptom, symptom};
+use super::kinds::{Symptom, symptom, task_symptom};
 use super::observer::Observation;
 
 /// Tasks begin to refuse groups a little above this percentage of a limit.
@@ -28,7 +28,7 @@ pub(super) fn find(seen: &Observation<'_>) -> Vec<Symptom> {
     });
     let shed = tasks.shed_since(seen.now.minus(SHED_SHOWN)).into_iter().map(|id| {
         let text = format!("task {id} does not watch all of its groups, because memory is short");
-        symptom(format!("task {id}"), text, REMEDY)
+        task_symptom(&id, text, REMEDY)
     });
     short.into_iter().chain(shed).collect()
 }

@@ -73,8 +73,8 @@ pub(super) struct Observation<'a> {
 /// Facts that are expensive to collect.
 #[derive(Default)]
 pub(super) struct Audit {
-    /// Findings in task definitions, by subject.
-    pub(super) tasks: Vec<(String, Finding)>,
+    /// Findings in task definitions, by task.
+    pub(super) tasks: Vec<(Str, Finding)>,
     /// Topic handlers that lack a section of the configuration, by subject.
     pub(super) handlers: Vec<(String, Finding)>,
     /// Tasks and the members that did not run them. Each check confirms these.
@@ -139,6 +139,7 @@ pub(super) struct MemberFacts {
 
 pub(super) struct HandlerFailure {
     at: Time,
+    pub(super) topic: Str,
     pub(super) error: String,
     /// Alerts that were refused or given up.
     pub(super) lost: u64,
@@ -174,8 +175,9 @@ impl MemberFacts {
                     reconnected.is_some_and(|end| counters.last_attempt <= end + ATTEMPT_LIMIT);
                 if !was_cut_off || lost > 0 || counters.pending > 0 {
                     let is_final = lost > 0 && counters.pending == 0;
+                    let topic = name.topic.clone();
                     failing_handlers
-                        .insert(subject(), HandlerFailure { at, error, lost, is_final });
+                        .insert(subject(), HandlerFailure { at, topic, error, lost, is_final });
                 }
             } else if counters.delivered > 0
                 && !failing_elsewhere.is_empty()
@@ -462,7 +464,7 @@ impl Observer {
         let findings = tasks.iter().flat_map(|task| {
             let findings =
                 inspect::findings::examine(&app.tasks, task, inventory.as_ref()).into_iter();
-            findings.map(|finding| (format!("task {}", task.id), finding))
+            findings.map(|finding| (Str::from(&*task.id), finding))
         });
         let sections = app.services.sections();
         let handler = |text: Str| {

@@ -16,8 +16,7 @@ fn kind(name: &str) -> usize {
 }
 
 fn symptom(subject: &str) -> Symptom {
-    let [subject, text, remedy] = [subject; 3].map(str::to_owned);
-    Symptom { subject, count: 1, text, remedy, is_final: false }
+    kinds::symptom(subject, subject, subject)
 }
 
 /// The list on a member: subject, first second, members.
@@ -117,7 +116,8 @@ fn members_show_the_same_list_and_nothing_of_one_that_is_away() {
 fn of_many_problems_of_one_kind_the_first_are_shown() {
     let mut list = ProblemList::default();
     list.set_members(id(1), up(&[1]), &[id(1)]);
-    let all = (0..10_000).map(|n| (kind("task-fails"), symptom(&format!("task {n:05}"))));
+    let failing = |n| kinds::task_symptom(&format!("{n:05}"), String::new(), "");
+    let all = (0..10_000).map(|n| (kind("task-fails"), failing(n)));
     list.update(second(0), all);
     let all = list.all();
     assert_eq!(all.len(), MAX_PER_KIND + 1);
@@ -127,6 +127,15 @@ fn of_many_problems_of_one_kind_the_first_are_shown() {
     );
     let problems = Problems(Mutex::new(list));
     assert_eq!((problems.counts()["task-fails"], problems.of_tasks().len()), (10_000, 10_000));
+}
+
+#[test]
+fn a_problem_belongs_to_a_task_only_if_it_names_one() {
+    let mut list = ProblemList::default();
+    let found = [symptom("task list.yaml"), kinds::task_symptom("cpu", "bad".to_owned(), "fix it")];
+    list.update(second(0), found.into_iter().map(|found| (kind("file"), found)));
+    let of_tasks = Problems(Mutex::new(list)).of_tasks();
+    assert_eq!(of_tasks, [("cpu".to_owned(), "bad; fix it".to_owned())].into());
 }
 
 #[test]
