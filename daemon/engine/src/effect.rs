@@ -8,7 +8,7 @@ use alert::json::Document as _;
 use model::{Batch, Duration, Group, Point, Str, Time};
 
 use crate::query_result::Series;
-use crate::task::{FailedMessages, Failure};
+use crate::task::{FailedMessages, Failure, NodeError};
 use crate::udf::ToAgent;
 
 /// Identifies a request until it is answered. Unique within one run of a task.
@@ -61,6 +61,7 @@ pub enum Effect {
 #[derive(Debug)]
 pub enum LogEntry {
     Text(String),
+    Error(NodeError),
     Point(Arc<Point>, Group),
     Batch(Batch),
 }
@@ -70,6 +71,7 @@ impl fmt::Display for LogEntry {
         let mut json = String::new();
         match self {
             Self::Text(text) => return f.write_str(text),
+            Self::Error(error) => return write!(f, "{error}"),
             Self::Point(point, _) => point.write_json(&mut json),
             Self::Batch(batch) => batch.write_json(&mut json),
         }
@@ -144,7 +146,7 @@ impl WriteCounters {
         let Outcomes { count, refused } = &mut *self.outcomes();
         *count += 1;
         refused.add(*count, now);
-        refused.error = format!("InfluxDB refuses its points: {error}");
+        refused.error.text = format!("InfluxDB refuses its points: {error}");
     }
 
     /// Returns a failure if InfluxDB refuses every write.

@@ -7,6 +7,7 @@ use std::fmt;
 
 use model::{Str, Value};
 
+use crate::lambda::EvalError;
 use crate::message::PointView;
 
 /// Maximum number of names in a text.
@@ -35,19 +36,17 @@ fn what_it_has<'a>(name: &'a str, point: PointView<'a>) -> impl fmt::Display {
 /// Explains the `error` of a lambda with these references: the one that is missing, or else their
 /// types.
 pub(crate) fn for_lambda<'a>(
-    error: &'a impl fmt::Display,
+    error: &'a EvalError,
     references: &'a [Str],
     point: PointView<'a>,
 ) -> impl fmt::Display {
     fmt::from_fn(move |f| {
-        let error = error.to_string();
-        f.write_str(&error)?;
-        let is_missing = |name: &&Str| {
-            error.contains("missing")
-                && error.contains(&format!("{name:?}"))
-                && type_of(name, point).is_none()
-        };
-        if let Some(name) = references.iter().find(is_missing) {
+        write!(f, "{error}")?;
+        // A field that is null counts as missing, too. Its type says more than its name.
+        let is_absent = |name: &&Str| references.contains(name) && type_of(name, point).is_none();
+        if let EvalError::Missing(missing) = error
+            && let Some(name) = missing.names.iter().find(is_absent)
+        {
             let is_text = |value: &Value| matches!(value, Value::Str(text) if text == name);
             let is_value = point.tags.iter().any(|(_, value)| value == name)
                 || point.fields.iter().any(|(_, value)| is_text(value));

@@ -69,7 +69,7 @@ pub struct PlanError(pub Diagnostic);
 
 impl PlanError {
     fn at(Pos { line, column }: Pos, message: String) -> Self {
-        Self(Diagnostic { message, line, column })
+        Self(Diagnostic { message, line, column, syntax_error: None })
     }
 }
 

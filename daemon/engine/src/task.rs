@@ -36,7 +36,7 @@ pub use self::dropped::{DropReason, Dropped, DroppedSeries};
 pub(crate) use self::explain::StateVisitor;
 pub use self::explain::{ActiveAlert, GroupState};
 pub(crate) use self::failure::FailedMessages;
-pub use self::failure::Failure;
+pub use self::failure::{Failure, NodeError};
 pub use self::outline::{NodeActivity, NodeOutline};
 pub use self::shedding::Shed;
 use self::stats::Throughput;

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use alert::Level;
-use engine::{Answer, LogLevel, Measurement, Query, Token};
+use engine::{Answer, LogLevel, Measurement, NodeError, Query, Token};
 use model::{Point, Str, Time};
 
 use crate::{Observations, Player, Receivers, SentAlert, Simulation, Timeline};
@@ -42,6 +42,8 @@ pub struct Tally {
     pub first_messages: Vec<SentAlert>,
     /// The first errors, and how often each has occurred.
     pub errors: BTreeMap<String, u64>,
+    /// The first error that names a line of the script.
+    pub first_error: Option<NodeError>,
     /// The number of all errors.
     pub failures: u64,
     /// See [`Backtest::with_timeline`].
@@ -151,6 +153,9 @@ impl Tally {
         }
         for line in observed.log.into_iter().filter(|line| line.level == LogLevel::Error) {
             self.failures += 1;
+            if self.first_error.is_none() {
+                self.first_error = line.error.filter(|error| error.line > 0);
+            }
             if self.errors.len() < MAX_SAMPLES || self.errors.contains_key(&line.text) {
                 *self.errors.entry(line.text).or_default() += 1;
             }

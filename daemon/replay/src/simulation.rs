@@ -6,8 +6,8 @@ use std::sync::Arc;
 
 use alert::Event;
 use engine::{
-    Answer, Destination, Effect, LogLevel, NodeRequest, Query, Resource, Series, Task, TaskStats,
-    Token, World, Write,
+    Answer, Destination, Effect, LogEntry, LogLevel, NodeError, NodeRequest, Query, Resource,
+    Series, Task, TaskStats, Token, World, Write,
 };
 use model::line_protocol::{Interner, Precision, parse};
 use model::{Duration, Fields, Group, Point, Str, Time};
@@ -50,6 +50,8 @@ pub struct LogLine {
     pub node: Str,
     pub level: LogLevel,
     pub text: String,
+    /// The error of a node that `text` reports, if any.
+    pub error: Option<NodeError>,
 }
 
 /// A running script and its simulated environment.
@@ -245,7 +247,9 @@ impl Host for SimulatedHost {
                 self.looped.extend(points);
             }
             Effect::Log { node, level, prefix, entry } => {
-                self.log(at, &node, level, format!("{node}: {prefix}{entry}"));
+                let text = format!("{node}: {prefix}{entry}");
+                let error = if let LogEntry::Error(error) = entry { Some(error) } else { None };
+                self.observed.log.push(LogLine { at, node, level, text, error });
             }
             // Scripts with UDFs are rejected, and the other effects matter only to a member.
             Effect::Agent { .. }
@@ -317,7 +321,7 @@ impl SimulatedHost {
     }
 
     fn log(&mut self, at: Duration, node: &str, level: LogLevel, text: String) {
-        self.observed.log.push(LogLine { at, node: node.into(), level, text });
+        self.observed.log.push(LogLine { at, node: node.into(), level, text, error: None });
     }
 
     /// Records deliveries. An alert that goes to a topic and to handlers in the script counts as

@@ -29,7 +29,7 @@ mod value;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use model::Time;
+use model::{Str, Time};
 
 pub use rate::{covers_most, rate_period};
 pub use scope::{Found, PointScope, Scope};
@@ -96,9 +96,27 @@ pub enum EvalError {
     /// The node drops the point and logs the error.
     #[error("{0}")]
     Failed(Box<str>),
+    /// Like `Failed`, because the point has no value for some references.
+    #[error("{}", .0.text)]
+    Missing(Box<MissingValues>),
     /// The series is too young for `rate`. The node skips the point silently.
     #[error("rate needs an earlier point")]
     FirstReading,
+}
+
+/// The content of [`EvalError::Missing`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct MissingValues {
+    /// The references that have caused the error.
+    pub names: Vec<Str>,
+    text: String,
+}
+
+impl EvalError {
+    fn missing(names: &[&str], text: String) -> Self {
+        let names = names.iter().map(|name| Str::from(*name)).collect();
+        Self::Missing(Box::new(MissingValues { names, text }))
+    }
 }
 
 impl From<String> for EvalError {
@@ -229,7 +247,7 @@ impl Compiled {
     #[cold]
     fn unexpected(&self, kind: LKind) -> EvalError {
         if let (LKind::Missing, Some(name)) = (kind, self.root.reference()) {
-            return format!("missing value: \"{name}\"").into();
+            return EvalError::missing(&[name], format!("missing value: \"{name}\""));
         }
         match self.expected {
             Expected::Any | Expected::Raw => {

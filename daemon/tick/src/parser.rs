@@ -56,8 +56,8 @@ struct Parser<'a> {
 impl<'a> Parser<'a> {
     fn new(text: &'a str, regexes: usize) -> Result<Self, Diagnostic> {
         if text.len() > MAX_SCRIPT {
-            let message = format!("parser: script is longer than {MAX_SCRIPT} bytes");
-            return Err(Diagnostic::new(Pos::default(), message));
+            let message = format!("script is longer than {MAX_SCRIPT} bytes");
+            return Err(Diagnostic::syntax(Pos::default(), message));
         }
         Ok(Self { text, lexer: Lexer::new(text), peeked: None, nesting: 0, regexes })
     }
@@ -99,7 +99,8 @@ impl<'a> Parser<'a> {
             String::from_utf8_lossy(&line[at.saturating_sub(AROUND)..line.len().min(at + AROUND)]);
         let message =
             format!("parser: unexpected {token} {pos} in \"{near}\". expected: {expected}");
-        Diagnostic::new(pos, message)
+        let syntax_error = Some(format!("unexpected {token}, expected {expected}").into());
+        Diagnostic { syntax_error, ..Diagnostic::new(pos, message) }
     }
 
     fn statement(&mut self) -> Result<Statement, Diagnostic> {

@@ -161,12 +161,11 @@ fn check_script(script: &str) -> Result<Needs, String> {
     Ok(Needs { is_stream: task_type == TaskType::Stream, databases, secrets: Vec::new() })
 }
 
-fn describe(Diagnostic { message, line, column }: Diagnostic) -> String {
-    if line == 0 {
-        return message;
+fn describe(error: Diagnostic) -> String {
+    match error.line {
+        0 => error.message,
+        line => format!("line {line}, column {}: {}", error.column, error.without_position()),
     }
-    let message = message.trim_start_matches(&format!("line {line} char {column}: "));
-    format!("line {line}, column {column}: {message}")
 }
 
 fn check_handler(handler: &KapacitorHandlerSpec) -> Result<Needs, String> {

@@ -270,12 +270,7 @@ impl<'a, 'b> Walk<'a, 'b> {
         // known.
         let is_unknown = !self.is_computed || matches!(self.sample.data, Data::Unknown(_));
         let live = self.state.failure.as_ref().filter(|(name, _)| is_unknown && *name == node.name);
-        let live = live.map(|(_, error)| {
-            error
-                .strip_prefix("line ")
-                .and_then(|rest| rest.split_once(": "))
-                .map_or(&**error, |(_, rest)| rest)
-        });
+        let live = live.map(|(_, error)| error.as_str());
         if let Some(error) = own.or(live) {
             // The verdict of an alert that is on or pending does not repeat the error.
             self.step(node.line, node.kind, format!("fails: {error}"));

@@ -51,7 +51,7 @@ pub(super) fn read_vars(
 
 /// An error in a script as a whole.
 pub(super) fn unplaced(message: impl Into<String>) -> Diagnostic {
-    Diagnostic { message: message.into(), line: 0, column: 0 }
+    Diagnostic { message: message.into(), line: 0, column: 0, syntax_error: None }
 }
 
 fn build(script: &str, vars: &BTreeMap<String, Var>, template: bool) -> Result<Plan, Diagnostic> {

@@ -29,23 +29,16 @@ fn location(name: &str, Diagnostic { line, column, .. }: &Diagnostic) -> String 
     if *line == 0 { name.to_owned() } else { format!("{name}:{line}:{}", column.max(&1)) }
 }
 
-/// Removes the position from a message, and the parser's quotation of the text around it.
-fn without_position(Diagnostic { message, line, column }: &Diagnostic) -> String {
-    let position = format!("line {line} char {column}");
-    let message = message.strip_prefix("parser: ").unwrap_or(message);
-    if let Some((found, rest)) = message.split_once(&format!(" {position} in \""))
-        && let Some((_, expected)) = rest.split_once("\". expected: ")
-    {
-        return format!("{found}, expected {expected}");
-    }
-    message.trim_start_matches(&format!("{position}: ")).trim_end().to_owned()
+/// The message without the position, and without the parser's quotation of the text around it.
+fn without_position(error: &Diagnostic) -> &str {
+    error.syntax_error.as_deref().unwrap_or_else(|| error.without_position().trim_end())
 }
 
 /// The line of the error, and the caret below it. `None` if the error has no position.
 fn lines(text: &str, error: &Diagnostic) -> Option<String> {
     let line = text.split('\n').nth((error.line as usize).checked_sub(1)?)?;
     let at = line.floor_char_boundary((error.column as usize).saturating_sub(1));
-    let advice = syntax_advice(&line[at..]).filter(|_| error.message.starts_with("parser: "));
+    let advice = syntax_advice(&line[at..]).filter(|_| error.syntax_error.is_some());
     let advice = advice.map(|advice| format!(" {advice}")).unwrap_or_default();
     let mut before = visible(&line[..at]);
     let mut after = visible(line[at..].trim_end());

@@ -7,6 +7,7 @@ use std::time::Duration as Elapsed;
 use model::{Batch, BatchPoint, Group, Hashes, Point, Str, Time};
 
 use super::{Doubt, Filling, NodeInfo, Out, Sending, deliver, dispatch, first, visit};
+use crate::NodeError;
 use crate::column::ColumnBatch;
 use crate::effect::{Effect, LogEntry, LogLevel, NodeRequest, Token};
 use crate::message::{GroupedPoint, Message, MessageRef, PointView, views};
@@ -205,17 +206,15 @@ impl Out<'_> {
         failed.add(number, self.context.now);
         if self.info.logged < LOGGED_ERRORS_PER_CALL {
             self.info.logged += 1;
-            failed.error = match self.info.line {
-                0 => text.to_string(),
-                of_node => format!("line {}: {text}", line.max(of_node)),
-            };
-            let text = failed.error.clone();
-            self.log(LogLevel::Error, Str::default(), LogEntry::Text(text));
+            let line = if self.info.line == 0 { 0 } else { line.max(self.info.line) };
+            failed.error = NodeError { line, text: text.to_string() };
+            let entry = LogEntry::Error(failed.error.clone());
+            self.log(LogLevel::Error, Str::default(), entry);
         }
     }
 
     /// The error that the node has reported for the current message, if any.
-    pub(crate) fn current_error(&self) -> Option<&str> {
+    pub(crate) fn current_error(&self) -> Option<&NodeError> {
         self.info.failed.as_ref()?.error_of(self.info.last_message())
     }
 

@@ -1,14 +1,33 @@
 //! Detects nodes that fail on every message, such as one with a misspelt field name.
 
+use std::fmt;
 use std::time::Duration;
 
 use model::{Str, Time};
+use serde::{Deserialize, Serialize};
 
 use super::Task;
 
 /// A node that has worked before is reported only after failing for this long, because points need
 /// not all have the same fields.
 const LASTING: Duration = Duration::from_mins(10);
+
+/// An error of a running node. Displays as `line 6: TEXT`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct NodeError {
+    /// The line of the script, counted from 1; 0 if it is unknown.
+    pub line: u32,
+    pub text: String,
+}
+
+impl fmt::Display for NodeError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.line {
+            0 => f.write_str(&self.text),
+            line => write!(f, "line {line}: {}", self.text),
+        }
+    }
+}
 
 /// A node that fails on every message.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -17,7 +36,7 @@ pub struct Failure {
     /// The number of consecutive messages that failed.
     pub messages: u64,
     /// The last error.
-    pub error: String,
+    pub error: NodeError,
     /// The wall-clock time of the last error.
     pub at: Time,
 }
@@ -30,7 +49,7 @@ pub(crate) struct FailedMessages {
     since: Time,
     until: Time,
     /// The last error that was logged.
-    pub(crate) error: String,
+    pub(crate) error: NodeError,
 }
 
 impl FailedMessages {
@@ -44,12 +63,12 @@ impl FailedMessages {
     }
 
     /// The last logged error, if the message with this number was the last to fail.
-    pub(crate) fn error_of(&self, number: u64) -> Option<&str> {
+    pub(crate) fn error_of(&self, number: u64) -> Option<&NodeError> {
         (self.last == number).then_some(&self.error)
     }
 
-    pub(super) fn last_error(&self) -> Option<(Time, String)> {
-        (!self.error.is_empty()).then(|| (self.until, self.error.clone()))
+    pub(super) fn last_error(&self) -> Option<(Time, NodeError)> {
+        (!self.error.text.is_empty()).then(|| (self.until, self.error.clone()))
     }
 
     /// Returns the length of the run if the node fails on every message. `done` is the number of

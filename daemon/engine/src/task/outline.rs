@@ -30,8 +30,8 @@ pub struct NodeActivity {
     pub errors: u64,
     /// The events of an `alert` node.
     pub alerts: Option<u64>,
-    /// The wall-clock time and the text of the last error. `None` for a node with `.quiet()`.
-    pub last_error: Option<(Time, String)>,
+    /// The last error with its wall-clock time. `None` for a node with `.quiet()`.
+    pub last_error: Option<(Time, super::NodeError)>,
 }
 
 impl Plan {

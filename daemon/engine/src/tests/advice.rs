@@ -39,6 +39,8 @@ fn an_error_at_run_time_names_the_line_and_the_field() {
         ),
         (r#"where(lambda: "code" >= 500)"#, r#"("code" is a tag, which is always a string)"#),
         (r#"eval(lambda: rate("valeu")).as('x')"#, r#"(did you mean "value"?)"#),
+        (r#"eval(lambda: abs(float("valeu"))).as('x')"#, r#"(did you mean "value"?)"#),
+        (r#"where(lambda: "valeu")"#, r#"(did you mean "value"?)"#),
         (r#"where(lambda: "code" == "up")"#, "; a string needs single quotes: 'up')"),
         ("mean('valeu')", r#"cannot aggregate (did you mean "value"?)"#),
         ("mean('state')", r#"cannot apply mean to string field "state""#),

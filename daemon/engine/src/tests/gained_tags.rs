@@ -127,7 +127,7 @@ fn a_condition_that_fails_for_one_group_is_a_failure_of_the_task() {
         let alive = &hosts[usize::from((180..400).contains(&second))..];
         let lines: Vec<_> = alive.iter().map(|host| format!("m,{host} {time}")).collect();
         bench.write_at(Time(time), &lines);
-        let names_it = bench.task.failure().map(|failure| failure.error.contains("host=a"));
+        let names_it = bench.task.failure().map(|failure| failure.error.text.contains("host=a"));
         assert_eq!(names_it, (240..420).contains(&second).then_some(true), "{second}");
     }
 }

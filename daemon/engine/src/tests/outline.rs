@@ -16,7 +16,7 @@ fn the_outline_has_edges_counts_and_the_last_error() {
     let [filter, alert] = [2, 3].map(|id| nodes[id].activity.clone().expect("running"));
     assert_eq!((filter.received, filter.emitted, filter.last_error), (3, 2, None));
     assert_eq!((alert.received, alert.alerts, alert.errors), (2, Some(1), 1));
-    assert!(alert.last_error.is_some_and(|(_, text)| text.contains("\"w\"")));
+    assert!(alert.last_error.is_some_and(|(_, error)| error.text.contains("\"w\"")));
 }
 
 #[test]

@@ -73,7 +73,7 @@ fn forecast_reports_a_misspelt_field_before_its_window_is_full() {
     let script = "stream|from()|window().period(1h).every(10s)|forecast('valeu', 4h)";
     let mut bench = Bench::start(script, &settings()).expect("starts");
     bench.write(&["m value=1 10000000000", "m value=2 20000000000"]);
-    let error = bench.task.failure().expect("it fails on every batch").error;
+    let error = bench.task.failure().expect("it fails on every batch").error.to_string();
     assert!(error.ends_with(r#"(did you mean "value"?)"#), "{error}");
 }
 

@@ -118,7 +118,7 @@ pub fn read_state(task: &Task, request: &SeriesRequest, now: Time) -> SeriesStat
     let mut found = SeriesState {
         received: received.collect(),
         dropped: task.dropped().recent(now).cloned().collect(),
-        failure: task.failure().map(|failure| (failure.node, failure.error)),
+        failure: task.failure().map(|failure| (failure.node, failure.error.text)),
         delay: task.delay(),
         is_fed_directly: task.seen.is_fed_directly,
         ..SeriesState::default()

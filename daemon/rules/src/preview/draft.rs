@@ -44,8 +44,8 @@ impl Mistake {
 }
 
 impl From<Diagnostic> for Mistake {
-    fn from(Diagnostic { message, line, column }: Diagnostic) -> Self {
-        Self::at(line, message.trim_start_matches(&format!("line {line} char {column}: ")).into())
+    fn from(error: Diagnostic) -> Self {
+        Self::at(error.line, error.without_position().to_owned())
     }
 }
 

@@ -136,7 +136,7 @@ impl<S: Scope> Evaluation<'_, S> {
             let value = match self.eval(node) {
                 Ok(value) => value,
                 Err(_) if is_choice && choose::unselected(&args) == Some(i) => LValue::Missing,
-                Err(error) => return Err(type_check::in_argument(i, &error)),
+                Err(error) => return Err(type_check::in_argument(i, error)),
             };
             if let LValue::Str(text) = &value {
                 self.env.work.spend(text.len())?;
@@ -148,7 +148,7 @@ impl<S: Scope> Evaluation<'_, S> {
         }
         if !function.accepts(&args) {
             let kinds: Vec<LKind> = args.iter().map(LValue::kind).collect();
-            return Err(type_check::invalid_call(function, &kinds, source, self.scope));
+            return Err(type_check::invalid_call(function, nodes, &kinds, source, self.scope));
         }
         if matches!(function.body, Body::Rate) {
             let period = match args[..] {

@@ -83,7 +83,7 @@ pub(super) fn kind_of(node: &Node, scope: &impl Scope) -> Result<LKind, EvalErro
                 kinds.push(match kind_of(arg, scope) {
                     Ok(kind) => kind,
                     Err(_) if is_choice && i > 0 => LKind::Missing,
-                    Err(error) => return Err(in_argument(i, &error)),
+                    Err(error) => return Err(in_argument(i, error)),
                 });
             }
             // The argument that `if` does not select may be missing.
@@ -93,7 +93,9 @@ pub(super) fn kind_of(node: &Node, scope: &impl Scope) -> Result<LKind, EvalErro
             {
                 *missing = *other;
             }
-            function.result(&kinds).ok_or_else(|| invalid_call(function, &kinds, source, scope))
+            function
+                .result(&kinds)
+                .ok_or_else(|| invalid_call(function, args, &kinds, source, scope))
         }
         Node::Literal(_) | Node::Not(_) | Node::Logic { .. } | Node::Extra { .. } => {
             Ok(LKind::Bool)
@@ -107,15 +109,23 @@ fn ambiguous(name: &str) -> EvalError {
 }
 
 #[cold]
-pub(super) fn in_argument(index: usize, error: &EvalError) -> EvalError {
-    format!("Failed to handle {} argument: {error}", index + 1).into()
+pub(super) fn in_argument(index: usize, error: EvalError) -> EvalError {
+    let text = format!("Failed to handle {} argument: {error}", index + 1);
+    match error {
+        EvalError::Missing(mut missing) => {
+            missing.text = text;
+            EvalError::Missing(missing)
+        }
+        EvalError::Failed(_) | EvalError::FirstReading => text.into(),
+    }
 }
 
 #[cold]
 pub(super) fn invalid_operands(op: BinaryOp, sides: [&Node; 2], kinds: [LKind; 2]) -> EvalError {
     for (i, side) in ["left", "right"].into_iter().enumerate() {
         if let (LKind::Missing, Some(name)) = (kinds[i], sides[i].reference()) {
-            return format!("{side} reference value \"{name}\" is missing value").into();
+            let text = format!("{side} reference value \"{name}\" is missing value");
+            return EvalError::missing(&[name], text);
         }
     }
     operator::mismatch(op, kinds[0], kinds[1]).into()
@@ -124,7 +134,9 @@ pub(super) fn invalid_operands(op: BinaryOp, sides: [&Node; 2], kinds: [LKind; 2
 #[cold]
 pub(super) fn invalid_operand(operator: &str, operand: &Node, kind: LKind) -> EvalError {
     match (kind, operand.reference()) {
-        (LKind::Missing, Some(name)) => format!("reference \"{name}\" is missing value").into(),
+        (LKind::Missing, Some(name)) => {
+            EvalError::missing(&[name], format!("reference \"{name}\" is missing value"))
+        }
         _ => format!("invalid {operator} for type {kind}").into(),
     }
 }
@@ -132,6 +144,7 @@ pub(super) fn invalid_operand(operator: &str, operand: &Node, kind: LKind) -> Ev
 #[cold]
 pub(super) fn invalid_call(
     function: &Function,
+    nodes: &[Node],
     kinds: &[LKind],
     source: &[String],
     scope: &impl Scope,
@@ -148,5 +161,9 @@ pub(super) fn invalid_call(
     };
     let name = function.name;
     let known = scope.names();
-    format!("Cannot call function {name:?} {missing} missing, values in scope are {known:?}").into()
+    let text =
+        format!("Cannot call function {name:?} {missing} missing, values in scope are {known:?}");
+    let lacking = nodes.iter().zip(kinds).filter(|(_, kind)| **kind == LKind::Missing);
+    let references: Vec<&str> = lacking.filter_map(|(node, _)| node.reference()).collect();
+    EvalError::missing(&references, text)
 }

@@ -185,7 +185,7 @@ impl<'a> Parser<'a> {
             Token::Identifier => Ok(ExprKind::Identifier(text.into())),
             _ => return Err(self.unexpected(lexeme, EXPECTED_VALUE)),
         };
-        node(pos, kind.map_err(|e| Diagnostic::new(pos, format!("parser: {e}")))?, comment)
+        node(pos, kind.map_err(|e| Diagnostic::syntax(pos, e))?, comment)
     }
 }
 
@@ -199,8 +199,8 @@ fn check_depth(depth: u32, limit: u32, pos: Pos) -> Result<(), Diagnostic> {
     if depth <= limit {
         return Ok(());
     }
-    let text = format!("parser: expression is nested too deeply at {pos}; the limit is {limit}");
-    Err(Diagnostic::new(pos, text))
+    let text = format!("expression is nested too deeply at {pos}; the limit is {limit}");
+    Err(Diagnostic::syntax(pos, text))
 }
 
 /// The comment of the element that is printed first.

@@ -8,7 +8,7 @@ use app::status::alerts::ListedAlert;
 use axum::Extension;
 use client::alerts::AlertState;
 use client::task::EventTime;
-use engine::NodeOutline;
+use engine::{NodeError, NodeOutline};
 use host::access::auth::permissions::{Caller, Needs};
 use host::system::{audit, clock};
 use maud::{Markup, html};
@@ -96,7 +96,8 @@ async fn render(
     let error = inspection.error.clone().or_else(|| plan.as_ref().err().map(ToString::to_string));
     let latest = latest_error(nodes);
     // The card with the last error says the same more precisely.
-    let error = error.filter(|error| latest.is_none_or(|(_, text, _)| !error.contains(text)));
+    let error =
+        error.filter(|error| latest.is_none_or(|(_, last, _)| !error.contains(&last.to_string())));
     let alerts = AlertFilter::of_task(id);
     let pending = inspect::alerts::read(&app.tasks, &[id.to_owned()], &alerts.selector).await;
     let shows_script = caller.has(Needs::Api);
@@ -141,12 +142,12 @@ async fn render(
                 (pending_alerts(&pending, &alerts))
                 @if answer.is_none() { (explanation_card(id, params, &html! {})) }
                 @if let Some(event_time) = &inspection.event_time { (event_time_card(event_time)) }
-                @if let Some((time, text, node)) = latest {
+                @if let Some((time, last, node)) = latest {
                     section #last-error .card .padded {
                         h2 { "Last error" }
-                        p { code .error { (cut(text, PARAGRAPH)) } }
+                        p { code .error { (cut(&last.to_string(), PARAGRAPH)) } }
                         // The script below is formatted, so its lines have other numbers.
-                        @if let Some(line) = source_line(&task.script, text).filter(|_| shows_script) {
+                        @if let Some(line) = source_line(&task.script, last.line).filter(|_| shows_script) {
                             pre { code { (highlight(&cut(line, LINE))) } }
                         }
                         p .meta { "In " b { (node.name) } " at " (moment(time)) }
@@ -172,19 +173,18 @@ async fn render(
     layout::page(&app, Tab::Tasks, &format!("Task {}", cut(id, NAME)), content).await
 }
 
-/// The time, text and node of the latest error.
-fn latest_error(nodes: &[NodeOutline]) -> Option<(Time, &str, &NodeOutline)> {
+/// The latest error with its time and its node.
+fn latest_error(nodes: &[NodeOutline]) -> Option<(Time, &NodeError, &NodeOutline)> {
     let errors = nodes.iter().filter_map(|node| {
-        let (time, text) = node.activity.as_ref()?.last_error.as_ref()?;
-        Some((*time, &**text, node))
+        let (time, error) = node.activity.as_ref()?.last_error.as_ref()?;
+        Some((*time, error, node))
     });
     errors.max_by_key(|(time, ..)| *time)
 }
 
-/// The line of the script that an error names, as in `line 6: …`.
-fn source_line<'a>(script: &'a str, error: &str) -> Option<&'a str> {
-    let (number, _) = error.strip_prefix("line ")?.split_once(':')?;
-    let index = number.parse::<usize>().ok()?.checked_sub(1)?;
+/// The line of the script with this number, counted from 1.
+fn source_line(script: &str, number: u32) -> Option<&str> {
+    let index = (number as usize).checked_sub(1)?;
     script.lines().nth(index).map(str::trim)
 }
 
@@ -256,13 +256,9 @@ mod tests {
     #[test]
     fn an_error_is_shown_with_the_line_that_it_names() {
         let script = "stream\n    |alert()\n        .crit(x)";
-        for (error, expected) in [
-            ("line 2: failed", Some("|alert()")),
-            ("line 3: failed: line 1: x", Some(".crit(x)")),
-            ("line 4: failed", None),
-            ("failed", None),
-        ] {
-            assert_eq!(source_line(script, error), expected, "{error}");
+        for (line, expected) in [(2, Some("|alert()")), (3, Some(".crit(x)")), (4, None), (0, None)]
+        {
+            assert_eq!(source_line(script, line), expected, "{line}");
         }
     }
 }

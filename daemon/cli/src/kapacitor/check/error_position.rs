@@ -19,7 +19,7 @@ pub(in crate::kapacitor) fn locate(text: &str, error: InvalidDefinition) -> Diag
     let line = text[..offset].matches('\n').count() as u32 + 1;
     let column = line_before(text, offset).len() as u32 + 1;
     let message = message.replacen(&format!(" at line {line} column {column}"), "", 1);
-    Diagnostic { message, line, column }
+    Diagnostic { line, column, ..unplaced(message) }
 }
 
 /// The mistake in a matcher of a handler, or the key `match` if the file has it with escapes.

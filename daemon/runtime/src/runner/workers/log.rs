@@ -11,10 +11,8 @@ use crate::cause_log;
 /// the same error, and only the first of them keeps its level.
 pub(super) fn level_for(node: &str, level: LogLevel, entry: &LogEntry) -> LogLevel {
     match entry {
-        LogEntry::Text(text) if level == LogLevel::Error && node.starts_with("query") => {
-            let in_line = text.strip_prefix("line ").and_then(|rest| rest.split_once(": "));
-            let cause = in_line.map_or(&**text, |(_, cause)| cause);
-            if cause_log::is_news(cause.to_owned()) { level } else { LogLevel::Debug }
+        LogEntry::Error(error) if node.starts_with("query") => {
+            if cause_log::is_news(error.text.clone()) { level } else { LogLevel::Debug }
         }
         _ => level,
     }
@@ -46,6 +44,7 @@ pub fn log_entry(
     }
     match entry {
         LogEntry::Text(text) => line!("{text}"),
+        LogEntry::Error(error) => line!("{error}"),
         LogEntry::Point(point, group) => line!(
             prefix,
             name = &*point.name,

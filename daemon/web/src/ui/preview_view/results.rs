@@ -64,13 +64,10 @@ pub(super) fn render(Outcome { current, draft, caveats }: &Outcome) -> Markup {
     }
 }
 
-/// The first error of the run that names a line, as in `eval2: line 6: …`.
+/// The first error of the run that names a line.
 pub(super) fn first_error(tally: &Tally) -> Option<Mistake> {
-    tally.errors.keys().find_map(|error| {
-        let (_node, rest) = error.split_once(": ")?;
-        let (line, text) = rest.strip_prefix("line ")?.split_once(": ")?;
-        Some(Mistake { place: Place::Line(line.parse().ok()?), text: text.to_owned() })
-    })
+    let error = tally.first_error.as_ref()?;
+    Some(Mistake { place: Place::Line(error.line as usize), text: error.text.clone() })
 }
 
 /// The alerts that change most come first, and then those that fire most.

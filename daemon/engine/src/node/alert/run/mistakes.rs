@@ -4,6 +4,7 @@ use model::{Group, Tags, Time};
 
 use super::AlertNode;
 use crate::Failure;
+use crate::NodeError;
 use crate::graph::Out;
 use crate::message::PointView;
 
@@ -30,7 +31,8 @@ impl Mistakes {
     pub(super) fn note_judgement(known: &mut Option<Box<Self>>, group: &Group, out: &Out<'_>) {
         let before = known.as_mut().and_then(|known| known.take_failure(group));
         if let Some(error) = out.current_error() {
-            let error = format!("{error}, for the group {:?}", group.id());
+            let text = format!("{}, for the group {:?}", error.text, group.id());
+            let error = NodeError { line: error.line, text };
             let messages = before.map_or(1, |failure| failure.messages + 1);
             let failure = Failure { node: out.name(), messages, error, at: out.now() };
             known.get_or_insert_default().unjudged.get_or_insert((group.clone(), failure));
