@@ -14,9 +14,6 @@ use crate::{
 pub(crate) use cut::pair_weight;
 pub use cut::{MAX_EVENT_BYTES, head, text_of};
 
-/// Stands between the id and the reason in the message of a recovery that no data has caused.
-pub const HAS_ENDED: &str = " has ended: ";
-
 /// An event that is republished more often than this is considered a loop and dropped.
 pub const MAX_HOPS: u8 = 16;
 
@@ -82,6 +79,10 @@ pub struct Body {
     /// What has become of the alert since, or of its conditions while `keepFor` held its level.
     #[serde(default)]
     pub reading: Option<Arc<Reading>>,
+    /// For the OK event of an alert that has not recovered: the reason why it has ended, such as
+    /// `ann ended it`. Set by [`Body::ended`].
+    #[serde(default)]
+    pub why_ended: Option<Str>,
 }
 
 /// The data that caused an event.
@@ -167,8 +168,17 @@ impl Event {
 
     /// The event that a state came from, without the fields of its point.
     pub fn of_state(topic: Str, id: Str, position: Position, state: EventState) -> Self {
-        let EventState { time, level, message, details, duration, origin, level_since, reading } =
-            state;
+        let EventState {
+            time,
+            level,
+            message,
+            details,
+            duration,
+            origin,
+            level_since,
+            reading,
+            why_ended,
+        } = state;
         let EventOrigin {
             source,
             task,
@@ -211,6 +221,7 @@ impl Event {
             source,
             position,
             reading,
+            why_ended,
         };
         Self { hops, version, level_since, ..Self::new(topic, Arc::new(body)) }
     }
@@ -257,11 +268,19 @@ impl Event {
             + tags.map(|(key, value)| pair_weight(key, value)).sum::<usize>()
             + body.data.annotations.weight()
             + body.reading.as_deref().map_or(0, Reading::weight)
+            + body.why_ended.as_deref().map_or(0, str::len)
             + rows
     }
 }
 
 impl Body {
+    /// Marks an OK event that no data has caused. Its texts become `ID has ended: WHY`.
+    pub fn ended(self, why: &str) -> Self {
+        let message = format!("{} has ended: {why}", self.id);
+        let details = Details::of_plain(&message);
+        Self { message: message.into(), details, why_ended: Some(why.into()), ..self }
+    }
+
     /// Default details are rendered on each call.
     pub fn details(&self) -> Str {
         self.details.text(self)
@@ -280,7 +299,7 @@ impl Body {
             _ => false,
         };
         is_default
-            || rest.starts_with(HAS_ENDED)
+            || self.why_ended.is_some()
             || matches!(&self.source, Source::Other(name) if !name.is_empty())
     }
 
@@ -296,6 +315,7 @@ impl Body {
             origin: self.origin(),
             level_since: None,
             reading: self.reading.clone(),
+            why_ended: self.why_ended.clone(),
         }
     }
 

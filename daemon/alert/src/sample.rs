@@ -54,6 +54,7 @@ impl Body {
             source: Source::of_node(None, "t", "alert2"),
             position: Position::at(time),
             reading: None,
+            why_ended: None,
         }
     }
 }
@@ -85,6 +86,7 @@ pub fn body() -> Body {
         source: Source::of_node(None, "al", "alert2"),
         position: Position::default(),
         reading: None,
+        why_ended: None,
     }
 }
 

@@ -51,6 +51,9 @@ pub struct EventState {
     /// See [`Body::reading`].
     #[serde(default)]
     pub reading: Option<Arc<Reading>>,
+    /// See [`Body::why_ended`].
+    #[serde(default)]
+    pub why_ended: Option<Str>,
 }
 
 /// The result of [`Topics::collect`].

@@ -28,9 +28,6 @@ const MAX_DATA: usize = 1 << 10;
 /// Maximum number of steps to match one record against the patterns of a query.
 const MAX_STEPS: usize = 1 << 14;
 
-/// Begins the reason of a delivery in the message of a group. The id of the group follows.
-const IN_GROUP: &str = "in the message ";
-
 /// New information about an alert, to be recorded.
 #[derive(Clone, Debug, PartialEq)]
 pub struct AlertUpdate {
@@ -56,6 +53,9 @@ pub struct AlertRecord {
     /// differs between members.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ends: Option<i64>,
+    /// See [`Body::why_ended`].
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub why_ended: Option<Str>,
     /// How long the alert had been firing, in nanoseconds.
     #[serde(default, skip_serializing_if = "is_default")]
     pub duration: i64,
@@ -93,8 +93,15 @@ pub struct DeliveryRecord {
     /// The number of attempts by the member that wrote the record.
     #[serde(default, skip_serializing_if = "is_default")]
     pub attempts: u32,
+    /// Explains the state to people.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub reason: String,
+    /// The id of the group in whose message the alert was sent.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub group: Option<Str>,
+    /// True for a filtered delivery whose alert may have been false.
+    #[serde(default, rename = "withdrawn", skip_serializing_if = "is_default")]
+    pub is_withdrawn: bool,
 }
 
 fn is_default<T: Default + PartialEq>(value: &T) -> bool {
@@ -133,28 +140,31 @@ pub enum DeliveryState {
 }
 
 impl DeliveryRecord {
-    /// The reason of a filtered delivery whose alert may have been false.
-    pub const WITHDRAWN: &str =
-        "withdrawn, because its member had missed points while it was cut off";
-
-    pub fn is_withdrawn(&self) -> bool {
-        self.reason == Self::WITHDRAWN
-    }
-
     /// A record of this member, without attempts or a reason.
     pub fn new(topic: &Str, handler: Str, state: DeliveryState, at: Time) -> Self {
         let topic = topic.clone();
-        Self { topic, handler, state, at, member: "".into(), attempts: 0, reason: String::new() }
+        Self {
+            topic,
+            handler,
+            state,
+            at,
+            member: "".into(),
+            attempts: 0,
+            reason: String::new(),
+            group: None,
+            is_withdrawn: false,
+        }
     }
 
     /// Notes that the alert was sent in the message of a group.
     pub fn in_group(self, group: &str) -> Self {
-        Self { reason: format!("{IN_GROUP}{group}"), ..self }
+        Self { reason: format!("in the message {group}"), group: Some(group.into()), ..self }
     }
 
-    /// The id of the group in whose message the alert was sent.
-    pub fn group(&self) -> Option<&str> {
-        self.reason.strip_prefix(IN_GROUP)
+    /// Notes that the alert was not sent, because it may have been false.
+    pub fn withdrawn(self) -> Self {
+        let reason = "withdrawn, because its member had missed points while it was cut off";
+        Self { reason: reason.to_owned(), is_withdrawn: true, ..self }
     }
 
     /// True if the record comes from the sender's report, not from the sender. It stands in for the
@@ -183,8 +193,7 @@ impl AlertRecord {
     /// True for the OK event of an alert that has not recovered: a person or an edit has ended it, or
     /// it has expired.
     pub fn was_ended(&self) -> bool {
-        let rest = self.message.strip_prefix(&*self.id);
-        self.ends.is_some() || rest.is_some_and(|rest| rest.starts_with(alert::HAS_ENDED))
+        self.ends.is_some() || self.why_ended.is_some()
     }
 
     /// The stored part of an alert.
@@ -197,6 +206,7 @@ impl AlertRecord {
             raised,
             time: body.time,
             ends: None,
+            why_ended: body.why_ended.as_ref().map(|why| head(why, MAX_MESSAGE)),
             duration: body.duration.0,
             no_recoveries: !data.recoverable,
             level: body.level,
@@ -376,6 +386,7 @@ fn count_messages_once(history: &mut [AlertRecord]) {
             if !known.insert(message(id, sent)) {
                 sent.state = DeliveryState::Unchanged;
                 sent.reason.clear();
+                sent.group = None;
             }
         }
     }

@@ -87,6 +87,7 @@ fn state() -> TopicState {
         state: EventState {
             level_since: None,
             reading: None,
+            why_ended: None,
             time: Time(1),
             level: Level::Warning,
             message: "m".into(),
@@ -121,6 +122,7 @@ fn event() -> Event {
         },
         quiet: false,
         reading: None,
+        why_ended: None,
         source: Source::of_node(None, "t", "alert2"),
         position: position(),
     };

@@ -97,6 +97,7 @@ fn state(n: usize) -> TopicState {
         state: EventState {
             level_since: None,
             reading: None,
+            why_ended: None,
             time: Time(1_600_000_000_000_000_000),
             level: Level::Warning,
             message: "m".into(),
@@ -235,6 +236,7 @@ fn body() -> Body {
         },
         quiet: false,
         reading: None,
+        why_ended: None,
         source: Source::of_node(None, "t", "alert2"),
         position: POSITION,
     }

@@ -275,7 +275,7 @@ mod tests {
             ("k:nil", "", "k:nil is CRITICAL", Some("CRITICAL: al: t=35")),
             ("web", "", "web is CRITICAL", Some("CRITICAL: al for web: t=35")),
             ("al/web", "", "al/web is CRITICAL", Some("CRITICAL: al/web: t=35")),
-            ("a", "bay=a", "a has ended: why", Some("CRITICAL: al for bay=a has ended: why")),
+            ("a", "bay=a", "a has ended: says its template", None),
             ("a", "bay=a", "a is hot", None),
         ] {
             let mut body = Body { id: id.into(), message: message.into(), ..sample::body() };
@@ -284,5 +284,9 @@ mod tests {
                 ConditionValues::from_fields(&body.data.fields, ["t".into()].iter());
             assert_eq!(body.built_message().as_deref(), expected);
         }
+
+        let mut body = Body { id: "a".into(), level: Level::Ok, ..sample::body() }.ended("why");
+        body.data.group = "bay=a".into();
+        assert_eq!(body.built_message().as_deref(), Some("OK: al for bay=a has ended: why"));
     }
 }

@@ -23,6 +23,8 @@ pub struct CurrentAlert {
     /// The time of its last event.
     pub time: Time,
     pub origin: EventOrigin,
+    /// See [`Body::why_ended`](crate::Body::why_ended).
+    pub why_ended: Option<Str>,
 }
 
 impl CurrentAlert {
@@ -40,9 +42,14 @@ impl CurrentAlert {
 
 impl Entry {
     fn current(&self, topic: &Str, id: &Str) -> CurrentAlert {
-        let (message, duration, origin) = match self {
-            Self::Event(event) => (&event.body.message, event.body.duration, event.origin()),
-            Self::Restored(state) => (&state.message, state.duration, state.origin.clone()),
+        let (message, duration, origin, why_ended) = match self {
+            Self::Event(event) => {
+                let body = &event.body;
+                (&body.message, body.duration, event.origin(), &body.why_ended)
+            }
+            Self::Restored(state) => {
+                (&state.message, state.duration, state.origin.clone(), &state.why_ended)
+            }
         };
         let level = self.level();
         let time = self.time();
@@ -58,6 +65,7 @@ impl Entry {
             level_since: self.level_since(),
             time,
             origin,
+            why_ended: why_ended.clone(),
         }
     }
 }

@@ -190,8 +190,7 @@ fn last_recovery(inquiry: &Inquiry<'_>, story: &Story<'_>, alerts: &AlertSnapsho
             && tags_agree(&alert.origin.tags, story.group)
     })?;
     let at = time(alert.since);
-    let verb =
-        if words::why_ended(&alert.id, &alert.message).is_some() { "ended" } else { "recovered" };
+    let verb = if alert.why_ended.is_some() { "ended" } else { "recovered" };
     let result = format!("{verb} at {at}: see `kapacitor explain '{}'`", alert.id);
     Some(Step::new("earlier", &*alert.id, result))
 }

@@ -130,6 +130,7 @@ pub(super) mod tests {
             ends: None,
             duration: 0,
             no_recoveries: false,
+            why_ended: None,
             node: "alert2".into(),
             level: *level,
             id: "a".into(),

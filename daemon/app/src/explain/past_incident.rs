@@ -52,7 +52,7 @@ pub(super) async fn explain(
 /// Continues the sentence about the rise.
 fn describe_end(rise: &AlertRecord, end: &AlertRecord) -> String {
     let later = length(end.raised.since(rise.raised));
-    match words::why_ended(&end.id, &end.message) {
+    match &end.why_ended {
         Some(why) => format!(", and ended {later} later: {}", why.trim_end_matches('.')),
         None if end.ends.is_some() => format!(", and was ended {later} later"),
         None => format!(", and recovered {later} later"),
@@ -69,13 +69,14 @@ mod tests {
     #[test]
     fn an_alert_that_was_ended_has_not_recovered() {
         let incident = incidents(&[(10, Critical), (12, Ok)], 0).remove(0);
-        for (message, ends, expected) in [
-            ("a is OK", None, ", and recovered 2s later"),
-            ("a has ended: ann ended it", Some(0), ", and ended 2s later: ann ended it"),
-            ("a has ended: it has had no data", None, ", and ended 2s later: it has had no data"),
-            ("", Some(0), ", and was ended 2s later"),
+        for (why, ends, expected) in [
+            (None, None, ", and recovered 2s later"),
+            (Some("ann ended it"), Some(0), ", and ended 2s later: ann ended it"),
+            (Some("it has had no data"), None, ", and ended 2s later: it has had no data"),
+            (None, Some(0), ", and was ended 2s later"),
         ] {
-            let end = AlertRecord { message: message.into(), ends, ..incident.last().clone() };
+            let end =
+                AlertRecord { why_ended: why.map(Into::into), ends, ..incident.last().clone() };
             assert_eq!(describe_end(incident.first(), &end), expected);
         }
     }

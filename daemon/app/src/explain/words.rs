@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use alert::{HAS_ENDED, head};
+use alert::head;
 use client::explain::{Cause, Verdict};
 use engine::{AlertPath, Condition};
 use model::{Duration, Fields, Str, Tags, Time, Value};
@@ -38,11 +38,6 @@ pub(super) fn no_alert_node() -> Verdict {
 /// The reason why there is no data, as a note beside what the running task knows.
 pub(super) fn no_values(absence: &Verdict) -> String {
     absence.answer.replacen(NO_DATA, "The values are not shown: ", 1)
-}
-
-/// Why an alert was ended without having recovered, according to the message of its OK event.
-pub(super) fn why_ended<'a>(id: &str, message: &'a str) -> Option<&'a str> {
-    message.strip_prefix(id)?.strip_prefix(HAS_ENDED)
 }
 
 pub(super) fn time(time: Time) -> Time {

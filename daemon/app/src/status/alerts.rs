@@ -268,6 +268,7 @@ mod tests {
             since: Time(1),
             level_since: Time(0),
             is_recovering: false,
+            why_ended: None,
             time: Time(1),
             origin: EventOrigin {
                 source: Source::of_node(None, task, "alert2"),

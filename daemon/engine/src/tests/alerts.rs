@@ -139,6 +139,7 @@ impl Known {
         let state = EventState {
             level_since: None,
             reading: None,
+            why_ended: None,
             message: "".into(),
             details: "".into(),
             time: Time(at),

@@ -86,6 +86,7 @@ mod tests {
             since: Time(7_200_000_000_000),
             level_since: Time(0),
             is_recovering: false,
+            why_ended: None,
             time: Time(0),
             origin: EventOrigin { task: "a-b".into(), tags, ..EventOrigin::default() },
         };

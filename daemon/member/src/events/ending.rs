@@ -8,8 +8,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use alert::{
-    Body, ConditionValues, CurrentAlert, Data, Details, Event, EventOrigin, Forced, HAS_ENDED,
-    HandlerSpec, Level, Series,
+    Body, ConditionValues, CurrentAlert, Data, Details, Event, EventOrigin, Forced, HandlerSpec,
+    Level, Series,
 };
 use model::{Fields, Str, Time};
 
@@ -19,8 +19,7 @@ use crate::input::Ending;
 
 /// The time at which an alert was ended, if that is its last event.
 pub(super) fn ended_at(alert: &CurrentAlert) -> Option<Time> {
-    let rest = alert.message.strip_prefix(&*alert.id)?;
-    (alert.level == Level::Ok && rest.starts_with(HAS_ENDED)).then_some(alert.time)
+    alert.why_ended.is_some().then_some(alert.time)
 }
 
 impl Events {
@@ -69,11 +68,10 @@ impl Events {
         } = alert.origin.clone();
         let last = self.states.position(&alert.topic, &alert.id);
         let time = self.now.wall;
-        let message = format!("{}{HAS_ENDED}{reason}", alert.id);
-        Body {
+        let body = Body {
             id: alert.id.clone(),
-            details: Details::of_plain(&message),
-            message: message.into(),
+            details: Details::of_text(Str::default()),
+            message: Str::default(),
             time,
             duration: time.since(alert.since),
             level: Level::Ok,
@@ -95,6 +93,8 @@ impl Events {
             source,
             position: last.next(last.time),
             reading: None,
-        }
+            why_ended: None,
+        };
+        body.ended(reason)
     }
 }

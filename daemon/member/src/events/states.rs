@@ -203,5 +203,6 @@ pub(super) fn ok_without_texts(position: Position, origin: EventOrigin) -> Event
         origin,
         level_since: None,
         reading: None,
+        why_ended: None,
     }
 }

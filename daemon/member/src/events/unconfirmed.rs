@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use alert::{Event, Position};
 use dedup::{Offer, PendingEvent};
 use model::{MemberId, Str};
-use notify::{DeliveryRecord, DeliveryState};
+use notify::DeliveryState;
 use rpc::{RowKey, TopicState};
 
 use super::state_index::row_key;
@@ -191,10 +191,7 @@ impl Events {
         for PendingEvent { event, handler, .. } in pending {
             self.counters.withdrawn += 1;
             let record = self.new_record(&event, handler, DeliveryState::Filtered);
-            self.record(
-                &event,
-                DeliveryRecord { reason: DeliveryRecord::WITHDRAWN.to_owned(), ..record },
-            );
+            self.record(&event, record.withdrawn());
         }
         let spans = self.order.unconfirmed.end(task).into_values();
         for Span { topic, id, first, last, replaced, offers } in spans {

@@ -70,7 +70,7 @@ fn the_others_record_a_message_from_the_report_of_its_sender() {
         for n in 0..3 {
             assert_eq!(recorded(&world, n), [Waiting, Sent], "{notify} on {n}");
             let last = &world.nodes[n].history.last().expect("something").deliveries[0];
-            assert_eq!((last.is_second_hand(), last.group()), (n != sender, group));
+            assert_eq!((last.is_second_hand(), last.group.as_deref()), (n != sender, group));
             assert!(n == sender || *last.member == member_id(sender).to_string());
         }
     }

@@ -165,6 +165,7 @@ impl AlertRecord {
             raised: alert.time,
             time: alert.time,
             ends: None,
+            why_ended: alert.why_ended.clone(),
             duration: alert.time.since(alert.since).0,
             no_recoveries: origin.no_recoveries,
             level: alert.level,
@@ -262,7 +263,8 @@ impl Incident {
 
     /// When the messages of a group have reported which level.
     fn deliveries_in(&self, group: &str) -> impl Iterator<Item = (Time, Level)> {
-        let sent = self.sent().filter(move |(_, delivery)| delivery.group() == Some(group));
+        let sent =
+            self.sent().filter(move |(_, delivery)| delivery.group.as_deref() == Some(group));
         sent.map(|(record, delivery)| (delivery.at, record.level))
     }
 
@@ -353,6 +355,7 @@ impl Incident {
             id: id.clone(),
             level: *level,
             is_recovering: false,
+            why_ended: None,
             message: message.clone(),
             since: self.start,
             level_since: *time,

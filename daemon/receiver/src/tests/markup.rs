@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use alert::{AlertGroup, Body, Details, Event, GroupedAlert, HAS_ENDED, Source, sample};
+use alert::{AlertGroup, Body, Details, Event, GroupedAlert, Source, sample};
 use serde_json::{Value, json};
 
 use super::sent_event;
@@ -77,10 +77,11 @@ fn every_receiver_with_markup_gets_a_tag_escaped() {
 
     let mut problem = event(&format!("the points of {TAG} are stale"));
     Arc::make_mut(&mut problem.body).source = Source::Other("problems".into());
+    let ended = Body::clone(&event("").body).ended("its task was deleted");
     for event in [
         event(&format!("{TAG} is CRITICAL")),
         event(&format!("{TAG} is CRITICAL (template: message:1: wrong type)")),
-        event(&format!("{TAG}{HAS_ENDED}its task was deleted")),
+        Event::new("t".into(), Arc::new(ended)),
         event(&format!("{TAG} is dead: 0.000 points/10s.")),
         problem,
         notification(&format!("{TAG} is hot"), false),

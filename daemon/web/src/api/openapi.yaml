@@ -1967,6 +1967,7 @@ components:
           description: For a forced recovery, the time of the event that it ends, in nanoseconds.
         duration: {type: integer, format: int64, description: 'How long the alert had been firing, in nanoseconds.'}
         no_recoveries: {type: boolean, description: Its recovery will not be recorded.}
+        why_ended: {type: string, description: Why the alert has ended without having recovered.}
         node: {type: string, description: The name of the alert node.}
         level: {$ref: '#/components/schemas/Level'}
         id: {type: string}
@@ -1989,6 +1990,8 @@ components:
         member: {type: string}
         attempts: {type: integer, format: int64}
         reason: {type: string}
+        group: {type: string, description: The group in whose message the alert was sent.}
+        withdrawn: {type: boolean, description: 'The alert was not sent, because it may have been false.'}
 
     Matchers:
       type: array
@@ -2351,6 +2354,8 @@ components:
       properties:
         kind: {type: string}
         subject: {type: string}
+        task: {type: string, description: The task that is the subject.}
+        topic: {type: string, description: 'The topic that is the subject, or that of the handler that cannot deliver.'}
         since: {type: string, format: date-time}
         count: {type: integer, format: int64}
         text: {type: string}

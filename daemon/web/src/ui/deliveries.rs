@@ -7,7 +7,7 @@ use super::text::{LINE, NAME, cut, time_of_day};
 
 /// An item of a list, with a dot in the colour of the outcome.
 pub(super) fn delivery(record: &DeliveryRecord) -> Markup {
-    let DeliveryRecord { topic, handler, state, at, member, attempts, reason } = record;
+    let DeliveryRecord { topic, handler, state, at, member, attempts, reason, .. } = record;
     let at = time_of_day(*at);
     let (tone, outcome) = match state {
         DeliveryState::Sent => ("ok", html! { "sent at " (at) " by " (member) }),
@@ -20,7 +20,7 @@ pub(super) fn delivery(record: &DeliveryRecord) -> Markup {
         DeliveryState::Refused => ("critical", html! { "refused by the receiver at " (at) }),
         DeliveryState::GivenUp => ("critical", html! { "given up at " (at) }),
         DeliveryState::Silenced => ("", html! { "not sent: silenced" }),
-        DeliveryState::Filtered if record.is_withdrawn() => ("", html! { "not sent" }),
+        DeliveryState::Filtered if record.is_withdrawn => ("", html! { "not sent" }),
         DeliveryState::Filtered => ("", html! { "not sent: filtered by its match" }),
         DeliveryState::Inhibited => ("", html! { "not sent: inhibited by another alert" }),
         DeliveryState::Published => ("", html! { "passed on to topic" }),

@@ -152,6 +152,7 @@ pub(super) mod tests {
             since: Time(1),
             level_since: Time(0),
             is_recovering: false,
+            why_ended: None,
             time: Time(1),
             origin,
         }

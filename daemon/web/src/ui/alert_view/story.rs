@@ -97,7 +97,8 @@ impl Story {
 
     pub(super) fn activity_query(&self) -> ActivityQuery {
         let AlertRecord { task, id, .. } = self.incident.first();
-        let groups = self.incident.sent().map(|(_, sent)| sent.group().unwrap_or(id).into());
+        let groups =
+            self.incident.sent().map(|(_, sent)| sent.group.as_deref().unwrap_or(id).into());
         ActivityQuery {
             task: task.clone(),
             id: id.clone(),

@@ -90,7 +90,7 @@ fn messages(story: &Story) -> impl Iterator<Item = Entry> {
             @if attempt.state == DeliveryState::Sent {
                 p {
                     b { (cut(handler, NAME)) } " sent " (record.level.name())
-                    @if let Some(group) = attempt.group() {
+                    @if let Some(group) = &attempt.group {
                         " in " a href=(message_address(topic, group, *at)) title=(cut(group, LINE)) { "a group's message" }
                     }
                     @if *attempts > 1 { ", after " (attempts) " attempts" }

@@ -109,6 +109,7 @@ impl Evaluator {
             source: self.source.clone(),
             position: Position::default(),
             reading: None,
+            why_ended: None,
         };
         (body, errors)
     }

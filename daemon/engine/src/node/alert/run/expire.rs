@@ -1,6 +1,6 @@
 //! Ends the alerts of the groups that have expired.
 
-use alert::{Body, Details, HAS_ENDED, Level, TopicLevels};
+use alert::{Body, Level, TopicLevels};
 use model::{Duration, Fields, Group, Time};
 use rustc_hash::FxHashSet;
 
@@ -121,9 +121,8 @@ impl Evaluator {
         state.history.step(&self.rules, time, Level::Ok);
         let subject = Subject { point: PointView { time, ..point }, batch: None, is_late: false };
         // The templates may fail without fields, and their texts are replaced.
-        let (mut body, _) = self.render(state, state.history.duration(time), subject);
-        body.message = format!("{}{HAS_ENDED}it has had no data for {limit}", body.id).into();
-        body.details = Details::of_plain(&body.message);
+        let (body, _) = self.render(state, state.history.duration(time), subject);
+        let mut body = body.ended(&format!("it has had no data for {limit}"));
         if let Some(sent) = self.topics().find_map(|topic| out.topic_state(topic, &body.id)) {
             body.data.annotations = sent.origin.annotations;
         }

@@ -97,6 +97,7 @@ impl Evaluator {
             since,
             level_since: since,
             is_recovering: false,
+            why_ended: None,
             time: since,
             origin: EventOrigin {
                 source: self.source.clone(),
