@@ -121,7 +121,7 @@ impl Client {
             Ok(response) => self.read(response).await,
             // An id that contains a slash matches no route, and the router's error does not name
             // it.
-            Err(Error::Refused { status: 404, text }) if text == "Not Found" => {
+            Err(Error::Refused { status: 404, .. }) if path.iter().any(|id| id.contains('/')) => {
                 let text = format!("{:?} does not exist", path.last().unwrap_or(&""));
                 Err(Error::Refused { status: 404, text })
             }

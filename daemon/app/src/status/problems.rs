@@ -22,8 +22,8 @@ use std::time::Duration;
 
 use clocks::{Comparison, Zone};
 use host::system::clock;
+pub use kinds::{CONFIRM, RECEIVER, SECTION, TASK_FAILS, UNCONFIRMED};
 use kinds::{KINDS, Symptom};
-pub use kinds::{RECEIVER, SECTION, TASK_FAILS};
 use model::{MemberId, Str, Time};
 use observer::Observer;
 use serde::{Deserialize, Serialize};

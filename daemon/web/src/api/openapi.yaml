@@ -919,6 +919,17 @@ paths:
           content: {application/json: {schema: {$ref: '#/components/schemas/MemberCheck'}}}
         default: {$ref: '#/components/responses/Error'}
 
+  /kapacitor/v1/cluster/confirmation:
+    post:
+      operationId: confirm
+      tags: [cluster]
+      summary: Put a member that has started from a backup to work
+      description: Any other member responds with 409.
+      x-permission: admin
+      responses:
+        '204': {description: Confirmed}
+        default: {$ref: '#/components/responses/Error'}
+
   /kapacitor/v1/cluster/invitation:
     post:
       operationId: invite
@@ -2330,7 +2341,7 @@ components:
         status: {$ref: '#/components/schemas/MemberStatus'}
         service: {type: string, enum: [gossip, rpc, api]}
         address: {type: string}
-        problem: {type: string, nullable: true, description: 'One of name, port and udp.'}
+        problem: {type: string, nullable: true, description: 'One of name, port, key and udp.'}
         error: {type: string, nullable: true}
 
     Invitation:

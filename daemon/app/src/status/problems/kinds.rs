@@ -61,12 +61,20 @@ pub const SECTION: &str = "section";
 /// The kind for tasks that fail on every input.
 pub const TASK_FAILS: &str = "task-fails";
 
+/// The state of a member that has started from a backup.
+pub const UNCONFIRMED: &str =
+    "this member has started from a backup, and runs no task and sends nothing";
+/// The remedy for [`UNCONFIRMED`].
+pub const CONFIRM: &str = "add it to its cluster, or run `kapacitorctl member confirm` if no other member is left; \
+     in a drill, do neither";
+
 const fn kind(name: &'static str, delay: Duration, find: Find) -> ProblemKind {
     ProblemKind { name, delay, find }
 }
 
 /// All kinds, the worst first.
-pub(super) const KINDS: [ProblemKind; 37] = [
+pub(super) const KINDS: [ProblemKind; 38] = [
+    kind("restored", Duration::ZERO, restored),
     kind(RECEIVER, RETRY, receivers),
     kind(MUTED, Duration::ZERO, mutings),
     kind("crash", Duration::ZERO, crashes),
@@ -129,6 +137,10 @@ pub(super) fn task_symptom(id: &str, text: String, remedy: &str) -> Symptom {
 
 fn finding_symptom((id, finding): &(Str, Finding)) -> Symptom {
     task_symptom(id, format!("task {id}: {}", finding.text), &finding.remedy)
+}
+
+fn restored(seen: &Observation<'_>) -> Vec<Symptom> {
+    Vec::from_iter(seen.member.is_unconfirmed.then(|| symptom("backup", UNCONFIRMED, CONFIRM)))
 }
 
 fn receivers(seen: &Observation<'_>) -> Vec<Symptom> {
@@ -464,6 +476,7 @@ fn members_not_ready(seen: &Observation<'_>) -> Vec<Symptom> {
                 && !member.ready)
                 .then_some("it has not synced yet")?,
             Readiness::Ready | Readiness::Leaving => return None,
+            Readiness::Joining if seen.member.is_unconfirmed => return None,
             Readiness::Unsynced => "it has not synced with any other member",
             Readiness::Joining => "none of its [cluster] seeds has added it yet",
             Readiness::Syncing => "it is waiting for its first sync with another member",

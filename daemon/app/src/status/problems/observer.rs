@@ -122,6 +122,7 @@ struct TaskSymptoms {
 pub(super) struct MemberFacts {
     pub(super) members: Vec<MemberView>,
     pub(super) readiness: Readiness,
+    pub(super) is_unconfirmed: bool,
     /// Handlers whose last attempt failed, by subject.
     pub(super) failing_handlers: BTreeMap<String, HandlerFailure>,
     /// The last delivery of handlers that work here and fail on other members.
@@ -202,7 +203,8 @@ impl MemberFacts {
                 })
                 .cloned()
                 .collect(),
-            is_first: member.is_first_for(alerts::TOPIC),
+            is_first: member.is_first_for(alerts::TOPIC) && !member.is_unconfirmed(),
+            is_unconfirmed: member.is_unconfirmed(),
             members: member.cluster_view().members,
             readiness: member.readiness(),
             failing_handlers,
