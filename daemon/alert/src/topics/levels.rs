@@ -1,6 +1,7 @@
 //! The levels of alerts as the topics have them. Tasks compare these with their own levels, and
 //! report each lasting difference as a [`Correction`].
 
+use std::ops::Range;
 use std::sync::Arc;
 
 use model::Str;
@@ -12,18 +13,30 @@ use crate::{Body, Level, Source};
 /// The alerts that were on at one moment, by the node that raised them.
 #[derive(Debug, Default)]
 pub struct TopicLevels {
-    by_source: FxHashMap<Source, Vec<TopicLevel>>,
+    by_source: FxHashMap<Source, Vec<NodeLevels>>,
     /// True if there are no other members, so that this one has raised all of these alerts.
     pub are_all_own: bool,
 }
 
+/// The alerts of one node in one topic.
+///
+/// The texts are copied. Sharing them would write to two reference counts per alert, all over the
+/// heap, and that takes much longer.
+#[derive(Debug)]
+struct NodeLevels {
+    topic: Str,
+    /// The id and the group of each alert, one after the other.
+    texts: String,
+    /// For each alert: where its id and its group are in `texts`, and its level.
+    alerts: Vec<(Range<usize>, Range<usize>, Level)>,
+}
+
 /// An alert that is on in one topic.
 #[derive(Debug)]
-pub struct TopicLevel {
-    pub topic: Str,
-    pub id: Str,
+pub struct TopicLevel<'a> {
+    pub id: &'a str,
     /// The id of the group that raised it.
-    pub group: Str,
+    pub group: &'a str,
     pub level: Level,
 }
 
@@ -38,9 +51,28 @@ pub struct Correction {
 }
 
 impl TopicLevels {
-    /// The alerts of one node, in no particular order.
-    pub fn of(&self, source: &Source) -> &[TopicLevel] {
-        self.by_source.get(source).map_or(&[], Vec::as_slice)
+    /// The alerts of one node in one topic, in no particular order.
+    pub fn of(&self, source: &Source, topic: &str) -> Vec<TopicLevel<'_>> {
+        let mut topics = self.by_source.get(source).into_iter().flatten();
+        let Some(found) = topics.find(|node| *node.topic == *topic) else { return Vec::new() };
+        let alerts = found.alerts.iter().cloned().map(|(id, group, level)| TopicLevel {
+            id: &found.texts[id],
+            group: &found.texts[group],
+            level,
+        });
+        alerts.collect()
+    }
+}
+
+impl NodeLevels {
+    fn new(topic: &Str) -> Self {
+        Self { topic: topic.clone(), texts: String::new(), alerts: Vec::new() }
+    }
+
+    fn add_text(&mut self, text: &str) -> Range<usize> {
+        let start = self.texts.len();
+        self.texts.push_str(text);
+        start..self.texts.len()
     }
 }
 
@@ -49,17 +81,26 @@ impl Topics {
     pub fn levels(&self) -> TopicLevels {
         let mut levels = TopicLevels::default();
         for (name, topic) in self.open.iter().filter(|(_, topic)| topic.level() > Level::Ok) {
-            for (id, entry) in topic.states.iter().filter(|(_, entry)| entry.level() > Level::Ok) {
+            // This pass does nothing else, so the processor can wait for many events at once.
+            let on = topic.states.iter().filter(|(_, entry)| entry.level() > Level::Ok);
+            let on = on.map(|(id, entry)| {
                 let (source, group) = match entry {
                     Entry::Event(event) => (&event.body.source, &event.body.data.group),
                     Entry::Restored(state) => (&state.origin.source, &state.origin.group),
                 };
-                levels.by_source.entry(source.clone()).or_default().push(TopicLevel {
-                    topic: name.clone(),
-                    id: id.clone(),
-                    group: group.clone(),
-                    level: entry.level(),
-                });
+                (source, TopicLevel { id, group, level: entry.level() })
+            });
+            let on: Vec<_> = on.collect();
+
+            let mut by_source = FxHashMap::default();
+            for (source, TopicLevel { id, group, level }) in on {
+                let node = by_source.entry(source).or_insert_with(|| NodeLevels::new(name));
+                let alert = (node.add_text(id), node.add_text(group), level);
+                node.alerts.push(alert);
+            }
+            #[expect(clippy::iter_over_hash_type, reason = "each source has its own list")]
+            for (source, node) in by_source {
+                levels.by_source.entry(source.clone()).or_default().push(node);
             }
         }
         levels

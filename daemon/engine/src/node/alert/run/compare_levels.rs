@@ -57,14 +57,15 @@ impl AlertNode {
         let before = self.differences.take().map(|before| before.alerts).unwrap_or_default();
         let mut alerts = BTreeMap::new();
         for topic in self.evaluator.topics() {
-            let on = levels.of(&self.evaluator.source).iter().filter(|on| on.topic == *topic);
-            for (id, group, level) in self.differing(on).into_iter().take(MAX_DIFFERENCES) {
+            let on = levels.of(&self.evaluator.source, topic);
+            for (id, group, level) in self.differing(&on).into_iter().take(MAX_DIFFERENCES) {
+                let id = Str::from(id);
                 let key = (topic.clone(), id.clone());
                 let same = before.get(&key).filter(|before| before.level == level);
                 let count = same.map_or(1, |before| before.count.saturating_add(1));
                 let difference = Difference { group: group.clone(), level, count };
                 if count >= OVERDUE && agreement == Agreement::Always {
-                    self.correct_without_data(topic, id, &difference, out);
+                    self.correct_without_data(topic, &id, &difference, out);
                 } else {
                     alerts.insert(key, difference);
                 }
@@ -76,18 +77,16 @@ impl AlertNode {
 
     /// Compares the node with its alerts that are `on` in one topic. Returns the id, the group and
     /// the topic's level of those that may differ. Groups that the node does not know are left out.
-    fn differing<'a>(
-        &'a self,
-        on: impl Iterator<Item = &'a TopicLevel>,
-    ) -> Vec<(&'a Str, &'a Group, Level)> {
-        let mut unmatched: FxHashMap<_, _> = on.map(|on| ((&on.group, &on.id), on.level)).collect();
+    fn differing<'a>(&'a self, on: &[TopicLevel<'a>]) -> Vec<(&'a str, &'a Group, Level)> {
+        let mut unmatched: FxHashMap<_, _> =
+            on.iter().map(|on| ((on.group, on.id), on.level)).collect();
         let mut differing = Vec::new();
         for (group, tracked) in self.states.iter() {
             let Some(state) = &tracked.slot else { continue };
             let Some(id) = state.values.id() else { continue };
-            let level = unmatched.remove(&(&state.texts.group, id)).unwrap_or(Level::Ok);
+            let level = unmatched.remove(&(&*state.texts.group, &**id)).unwrap_or(Level::Ok);
             if tracked.sent_level().is_some_and(|own| own != level) {
-                differing.push((id, group, level));
+                differing.push((&**id, group, level));
             }
         }
         // The state of an alert that is OK does not have its id.

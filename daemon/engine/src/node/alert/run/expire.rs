@@ -56,13 +56,17 @@ impl AlertNode {
         let Self { states, evaluator, expiry: Some(expiry), .. } = self else { return };
         let Some(example) = states.iter().next().map(|(group, _)| group.clone()) else { return };
         let all = states.iter().filter_map(|(_, tracked)| tracked.slot.as_ref());
-        let known: FxHashSet<_> = all.map(|state| state.texts.group.clone()).collect();
-        for on in levels.of(&evaluator.source).iter().filter(|on| !known.contains(&on.group)) {
-            let Some(state) = out.topic_state(&on.topic, &on.id) else { continue };
+        let known: FxHashSet<_> = all.map(|state| &*state.texts.group).collect();
+        let orphans = evaluator.topics().flat_map(|topic| {
+            let on = levels.of(&evaluator.source, topic).into_iter();
+            on.filter(|on| !known.contains(on.group)).map(move |on| (topic, on))
+        });
+        for (topic, on) in orphans.collect::<Vec<_>>() {
+            let Some(state) = out.topic_state(topic, on.id) else { continue };
             let name = &state.origin.name;
             let tags = &state.origin.tags;
             let group = &Group::of(example.dimensions(), name, tags);
-            if state.level != Level::Ok && group.id() == *on.group {
+            if state.level != Level::Ok && group.id() == on.group {
                 let fields = &Fields::empty();
                 let point = PointView { name, group, tags, fields, time: state.time };
                 if let Some(orphan) = states.of(point, evaluator, out) {
