@@ -19,8 +19,9 @@ pub enum Placeholder {
 }
 
 /// Refuses options that were read from the API with their secrets hidden.
-pub fn refuse_redacted(options: &Map<String, Value>) -> Result<(), Placeholder> {
-    find(options, |text| text == REDACTED).map_or(Ok(()), |name| Err(Placeholder::Redacted(name)))
+pub(crate) fn refuse_redacted(options: &Map<String, Value>) -> Result<(), Placeholder> {
+    let redacted = find(options, |text| text.contains(REDACTED));
+    redacted.map_or(Ok(()), |name| Err(Placeholder::Redacted(name)))
 }
 
 /// For the options of a handler of this kind, where nothing fills in secrets.
@@ -64,6 +65,7 @@ mod tests {
         let reference = Err(Placeholder::Reference("o".to_owned()));
         for (kind, value, expect) in [
             ("post", json!({"Authorization": REDACTED}), &redacted),
+            ("post", json!({"Authorization": format!("Bearer {REDACTED}")}), &redacted),
             ("exec", json!(["-k", REDACTED]), &redacted),
             ("post", json!("https://hooks/${DB_KEY}/x"), &reference),
             ("exec", json!(["-c", "echo ${HOME}"]), &Ok(())),

@@ -74,3 +74,21 @@ async fn a_route_that_the_original_lacks_refuses_unknown_parameters() {
     assert_eq!(refused.error(), r#"unknown parameter "check": expected one of dry-run"#);
     member.ask("GET", "/tasks?check=true", "").await.success();
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn it_is_refused_in_a_body() {
+    let member = Daemon::start().await;
+    for (path, mut body) in [
+        ("/managed", json!({"changes": []})),
+        ("/config/pagerduty2/", json!({"set": {"enabled": false}})),
+        ("/tasks", task("new", ALERT)),
+        ("/silences", json!({"match": ["host=a"], "end": "2100-01-01T00:00:00Z"})),
+        ("/users", json!({"name": "ann", "password": "correct horse battery", "type": "admin"})),
+        ("/cluster/members", json!({"rpc-address": "127.0.0.1:1"})),
+    ] {
+        body["dry-run"] = true.into();
+        let answer = member.ask("POST", path, &body.to_string()).await;
+        let is_refused = answer.status == 400 && answer.text().contains("dry");
+        assert!(is_refused, "{path}: {} {}", answer.status, answer.text());
+    }
+}

@@ -24,17 +24,13 @@ async fn no_route_takes_a_stand_in_for_the_value_of_an_option() {
             ("POST", "/alerts/topics/other/handlers", handler(key)),
             ("PUT", &*stored, handler(key)),
             ("PATCH", &*stored, patch),
+            ("POST", "/config/httppost/e", json!({"set": {"headers": {"Key": key}}})),
             ("POST", "/tasks", task("t", &script(key))),
             ("POST", "/templates", json!({"id": "t", "script": script(key)})),
         ]);
     }
     let folder = json!({"set": "s", "files": {"handlers/new.yaml": "{id: new, topic: t, kind: pagerduty2, options: {routing-key: '[REDACTED]'}}"}});
     requests.push(("POST", "/apply", folder));
-    requests.push((
-        "POST",
-        "/config/httppost/e",
-        json!({"set": {"headers": {"Key": "[REDACTED]"}}}),
-    ));
     for (method, path, body) in requests {
         let answer = member.ask(method, path, &body.to_string()).await;
         let is_refused = answer.status == 400 && answer.text().contains("a secret");

@@ -29,6 +29,9 @@ fn without_login(uri: &Uri) -> String {
     let Some(query) = uri.query() else { return uri.path().to_owned() };
     let parts = query.split('&').map(|part| match part.split_once('=') {
         Some(("u", _)) => "u=[REDACTED]",
+        // These names log no one in, but people try them.
+        Some(("password", _)) => "password=[REDACTED]",
+        Some(("token", _)) => "token=[REDACTED]",
         // An escaped name may be `p`, too.
         Some((name, _)) if name == "p" || name.contains('%') => "p=[REDACTED]",
         _ => part,

@@ -22,6 +22,7 @@ use serde::Deserialize;
 use serde_json::{Value as Json, json};
 
 use super::AppState;
+use super::request::refuse_dry_run;
 use super::response::{ApiError, ApiResult, no_content, ok};
 
 /// Maximum number of topics and of tasks in a response. Those with pending events come first.
@@ -127,6 +128,7 @@ struct AddRequest {
 
 /// `POST /cluster/members {"rpc-address": "host:port", "code": "…"}`
 pub(super) async fn add(app: AppState, body: Bytes) -> ApiResult {
+    refuse_dry_run(&body)?;
     let AddRequest { rpc_address, code } = serde_json::from_slice(&body).map_err(|e| {
         ApiError::bad(format!(r#"invalid JSON: expected {{"rpc-address": "host:port"}}: {e}"#))
     })?;
@@ -214,6 +216,7 @@ impl From<CommandError> for ApiError {
             CommandError::CannotRemove(_)
             | CommandError::NoSurvivor
             | CommandError::Unconfirmed
+            | CommandError::BackupOf { .. }
             | CommandError::HandlerExists { .. }
             | CommandError::ChangeUnderWay => StatusCode::CONFLICT,
             CommandError::Leaving(_) | CommandError::Disk(_) | CommandError::Unsaved(_) => {

@@ -21,6 +21,7 @@ use serde::Deserialize as _;
 use serde_json::{Map, Value as Json, json};
 
 use super::link::Link;
+use super::request::refuse_dry_run;
 use super::response::{ApiError, ApiResult, compact, no_content};
 
 /// How long a change waits for the affected subscriptions to be updated.
@@ -75,8 +76,9 @@ pub(crate) async fn update(
     };
     // Parse a map first, because serde would also accept a list for a struct.
     let update: Map<String, Json> = serde_json::from_slice(&body).map_err(undecoded)?;
+    refuse_dry_run(&body)?;
     for options in update.values().filter_map(Json::as_object) {
-        alert::refuse_redacted(options).map_err(ApiError::bad)?;
+        alert::refuse_placeholders(&path, options).map_err(ApiError::bad)?;
     }
     let update = Update::deserialize(Json::Object(update)).map_err(undecoded)?;
     // Spawned, so that the change completes even if the client disconnects.

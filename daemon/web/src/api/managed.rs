@@ -24,6 +24,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::AppState;
+use super::request::refuse_dry_run;
 use super::response::{ApiError, ApiResult, ok, raw};
 
 #[derive(Serialize)]
@@ -138,6 +139,7 @@ pub(super) async fn change(app: AppState, caller: Extension<Caller>, body: Bytes
     let invalid = |e: serde_json::Error| {
         ApiError::bad(format!("invalid changes at line {}, column {}", e.line(), e.column()))
     };
+    refuse_dry_run(&body)?;
     let Changes { changes } = serde_json::from_slice(&body).map_err(invalid)?;
     let (handlers, others): (Vec<_>, Vec<_>) =
         changes.into_iter().partition(|change| change.key().kind == DefinitionKind::Handler);

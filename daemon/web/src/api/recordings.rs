@@ -18,7 +18,7 @@ use tokio::task::block_in_place;
 
 use super::AppState;
 use super::link::Link;
-use super::request::{Params, decode};
+use super::request::{Params, decode, refuse_dry_run};
 use super::response::{ApiError, ApiResult, no_content, ok, with_status};
 use super::routes::{Route, route};
 
@@ -116,6 +116,7 @@ async fn record(app: AppState, Path(source): Path<String>, body: Bytes) -> ApiRe
     if !["stream", "batch", "query"].contains(&&*source) {
         return Err(ApiError::no_route());
     }
+    refuse_dry_run(&body)?;
     let request: RunRequest = decode(&body).map_err(ApiError::bad)?;
     let id = &id_or_new("recording", &request.id)?;
     let task = &request.task;
@@ -145,6 +146,7 @@ async fn replay_live(app: AppState, Path(source): Path<String>, body: Bytes) -> 
 }
 
 fn start_replay(app: &App, live_source: Option<&str>, body: &[u8]) -> ApiResult {
+    refuse_dry_run(body)?;
     let request: RunRequest = decode(body).map_err(ApiError::bad)?;
     let clock = match &*request.clock {
         "" | "fast" => ReplayClock::Fast,

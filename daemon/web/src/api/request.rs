@@ -1,5 +1,6 @@
 //! Reads requests: query parameters and JSON bodies.
 
+use std::collections::BTreeMap;
 use std::convert::Infallible;
 
 use axum::extract::FromRequestParts;
@@ -7,7 +8,7 @@ use axum::http::Uri;
 use axum::http::request::Parts;
 use host::system::text_file::without_mark;
 use notify::Selector;
-use serde::de::DeserializeOwned;
+use serde::de::{DeserializeOwned, IgnoredAny};
 
 use super::response::{ApiError, ApiResult};
 
@@ -91,6 +92,19 @@ impl Params {
     }
 }
 
+/// Refuses a JSON object with a field that asks for a dry run, because it might be ignored. Any other
+/// body passes.
+pub(super) fn refuse_dry_run(body: &[u8]) -> ApiResult<()> {
+    #[expect(clippy::zero_sized_map_values, reason = "a JSON object is no set")]
+    let fields: BTreeMap<String, IgnoredAny> = serde_json::from_slice(body).unwrap_or_default();
+    if fields.keys().any(|name| resembles_dry_run(name)) {
+        return Err(ApiError::bad(
+            "a dry run cannot be requested in the body; nothing was changed",
+        ));
+    }
+    Ok(())
+}
+
 /// True also for `dry_run`, and for the `dryRun` of Kubernetes.
 fn resembles_dry_run(name: &str) -> bool {
     let letters = name.bytes().filter(u8::is_ascii_alphabetic);
@@ -100,6 +114,7 @@ fn resembles_dry_run(name: &str) -> bool {
 /// Decodes a body that must be a JSON object.
 pub(super) fn read<T: DeserializeOwned>(body: &[u8]) -> ApiResult<T> {
     let body = without_mark(body);
+    refuse_dry_run(body)?;
     // serde would also read a struct from an array.
     if !body.trim_ascii_start().starts_with(b"{") {
         return Err(ApiError::bad("invalid JSON"));

@@ -14,7 +14,7 @@ use runtime::influxdb::Clients;
 use serde_json::{Map, Value, json};
 
 use super::link::Link;
-use super::request::Params;
+use super::request::{Params, refuse_dry_run};
 use super::response::{ApiError, ApiResult, compact};
 
 #[derive(Clone, Copy)]
@@ -68,6 +68,7 @@ pub(crate) async fn run(
     body: Bytes,
 ) -> ApiResult {
     let service = find(&name)?;
+    refuse_dry_run(&body)?;
     let undecoded = |why: String| ApiError::bad(format!("failed to decode JSON body:{why}"));
     let given: Map<String, Value> = match body.trim_ascii() {
         // The original's command line sends `null`.

@@ -24,7 +24,7 @@ use tokio_util::io::ReaderStream;
 
 use super::AppState;
 use super::link::Link;
-use super::request::decode;
+use super::request::{decode, refuse_dry_run};
 use super::response::{ApiError, ApiResult, Streamed, no_content, ok};
 
 const CHUNK_BYTES: usize = 64 << 10;
@@ -102,6 +102,7 @@ pub(super) async fn change(app: AppState, Path(name): Path<String>, body: Bytes)
         return Err(ApiError::missing(format!("unknown storage {name:?}")));
     }
     let invalid = |why| ApiError::bad(format!("failed to unmarshal storage action {why}"));
+    refuse_dry_run(&body)?;
     let StorageAction { action } = decode(&body).map_err(invalid)?;
     if action != "rebuild" {
         return Err(invalid(format!("unknown StorageAction {action}")));

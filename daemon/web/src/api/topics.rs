@@ -26,7 +26,7 @@ use serde::Deserialize;
 use serde_json::{Map, Value as Json, json};
 
 use super::link::Link;
-use super::request::{Params, read};
+use super::request::{Params, read, refuse_dry_run};
 use super::response::{ApiError, ApiResult, no_content, ok, with_notes};
 use super::routes::{Route, route};
 use super::{AppState, handler_tests};
@@ -122,6 +122,7 @@ struct ImportedState {
 /// is called.
 async fn put_event(app: AppState, Path((topic, id)): InTopic, body: Bytes) -> ApiResult {
     let invalid = |why: &dyn Display| ApiError::bad(format!("invalid state of an event: {why}"));
+    refuse_dry_run(&body)?;
     let ImportedState { message, details, time, duration, level } =
         serde_json::from_slice(&body).map_err(|e| invalid(&e))?;
     let time: Time = time.parse().map_err(|_| invalid(&"time is not RFC 3339"))?;
