@@ -346,6 +346,11 @@ impl Specs {
     }
 }
 
+/// True if one of the specs is a task that is not deleted.
+pub(crate) fn has_task<'a>(mut specs: impl Iterator<Item = (&'a SpecKey, &'a SpecState)>) -> bool {
+    specs.any(|(key, state)| matches!(key, SpecKey::Task { .. }) && state.value.is_some())
+}
+
 pub(crate) fn row_key(key: &SpecKey) -> RowKey {
     xxh3_128(&encode(key))
 }

@@ -3,7 +3,7 @@
 use serde_json::json;
 
 use crate::cluster::{add_invited, all_see, cluster, define_on_all, remove};
-use crate::daemon::{ALERT, Daemon, MIRROR, alerts_in, holds_nothing, metric};
+use crate::daemon::{ALERT, Daemon, MIRROR, alerts_in, holds_nothing, metric, quoted};
 use crate::http_client::{Answer, request};
 use crate::wait::{same, until};
 use crate::write::packed;
@@ -104,7 +104,13 @@ async fn a_removed_member_refuses_writes_until_it_is_added_or_gets_a_task() {
         removed.shows("/kapacitor/v1/cluster", "uninitialized").await;
         assert_eq!(status(removed).await, 503);
     }
+    // The tasks of its load directory do not put it back to use.
+    let dir = quoted(&members[1].path("load"));
+    members[1].put("load/tasks/loaded.tick", &format!("dbrp \"telegraf\".\"autogen\"\n{MIRROR}"));
+    members[1].set("[load]", "enabled", "true");
+    members[1].set("[load]", "dir", &dir);
     members[1].restart().await;
+    assert_eq!(members[1].tasks().await, ["loaded"]);
     assert_eq!(status(&members[1]).await, 503);
 
     add_invited(&members[0], &members[1]).await;

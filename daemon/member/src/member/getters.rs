@@ -14,7 +14,7 @@ use rpc::{ClusterState, SpecKey};
 use super::Member;
 use crate::counters::Counters;
 use crate::persist::WriteNumber;
-use crate::specs::Specs;
+use crate::specs::{self, Specs};
 use crate::view::{
     Callee, ClusterView, Cut, MemberView, PeerSync, Readiness, ReplicationView, SharedId, TaskRun,
     TaskView, TopicView,
@@ -65,11 +65,25 @@ impl Member {
 
     /// True if it was removed, and since then has neither been added nor been put to use by itself.
     /// Points that are meant for a cluster would be lost here.
-    pub fn is_out_of_service(&self) -> bool {
+    ///
+    /// A removal drops all shared tasks, so any that it has now were defined on purpose. Tasks from
+    /// a load directory prove nothing. Unless it `shares_definitions`, it cannot tell them apart.
+    pub fn is_out_of_service(&self, shares_definitions: bool) -> bool {
         let has_left = self.was_removed() && self.state() == ClusterState::Uninitialized;
-        let is_used =
-            || self.readiness() != Readiness::Joining && self.events.tasks().runs_own_task();
+        let has_task = || {
+            if shares_definitions {
+                specs::has_task(self.specs.iter())
+            } else {
+                self.events.tasks().runs_own_task()
+            }
+        };
+        let is_used = || self.readiness() != Readiness::Joining && has_task();
         self.membership.is_removed() || (has_left && !is_used())
+    }
+
+    /// True if it has started from a backup, and has not been added to a cluster since.
+    pub fn is_restored(&self) -> bool {
+        self.membership.identity.restored_from.is_some()
     }
 
     pub fn state(&self) -> ClusterState {

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use gossip::LogRateLimit;
+use host::config::Config;
 use host::system::clock;
 use member::Callee;
 use model::MemberId;
@@ -48,8 +49,12 @@ impl Forwarder {
     }
 
     /// The members to forward writes to. Returns `None` if this one was removed from its cluster.
-    pub async fn others(&self) -> Result<Option<Vec<Callee>>, Gone> {
-        self.member.look(|member| (!member.is_out_of_service()).then(|| member.others())).await
+    pub async fn others(&self, config: &Config) -> Result<Option<Vec<Callee>>, Gone> {
+        let shares = config.cluster.share_definitions;
+        let others = move |member: &member::Member| {
+            (!member.is_out_of_service(shares)).then(|| member.others())
+        };
+        self.member.look(others).await
     }
 
     /// Returns once every member that is up has accepted or missed the write.

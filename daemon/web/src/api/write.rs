@@ -80,7 +80,8 @@ async fn write_to_all(app: &App, write: Write) -> ApiResult<Written> {
     if app.tasks.is_held() {
         return Err(ApiError::unavailable(app::status::problems::UNCONFIRMED));
     }
-    let others = app.forwarder.others().await?.ok_or_else(|| ApiError::unavailable(REMOVED))?;
+    let others =
+        app.forwarder.others(&app.config).await?.ok_or_else(|| ApiError::unavailable(REMOVED))?;
     // Each call to another member holds a copy of the body.
     let copies = app.bodies.reserve(write.lines.len() * others.len());
     let _copies = copies.ok_or_else(|| ApiError::unavailable(OVERLOADED))?;
