@@ -119,7 +119,7 @@ mod tests {
             (&KAPACITOR, "kapacitor list top", "topic-handlers\ntopics\n"),
             (&KAPACITOR, "kapacitor delete topics ", "page\n"),
             (&KAPACITOR, "kapacitor show-topic ", "page\n"),
-            (&KAPACITORCTL, "kapacitorctl member ", "add\ninvite\nlist\nremove\n"),
+            (&KAPACITORCTL, "kapacitorctl member ", "add\nconfirm\ninvite\nlist\nremove\n"),
             (&KAPACITORCTL, "kapacitorctl member remove ", ""),
         ] {
             let outcome = fake.run(tool, &["completion", "words", line]);

@@ -28,8 +28,16 @@ pub enum CommandError {
     NoSurvivor,
     #[error("another member is being added or removed; try again soon")]
     ChangeUnderWay,
-    #[error("this member has started from a backup: run `kapacitorctl member confirm` on it first")]
+    #[error(
+        "this member has started from a backup. If its cluster still runs, run `member add` there; \
+         otherwise run `kapacitorctl member confirm` here first"
+    )]
     Unconfirmed,
+    #[error(
+        "this member has started from a backup of the cluster at {address}, and must not replace \
+         its definitions: run `member add` there"
+    )]
+    BackupOf { address: Str },
     #[error("this member is {0}")]
     Leaving(&'static str),
     #[error("handler {id:?} of topic {topic:?} already exists")]

@@ -188,7 +188,9 @@ pub fn adopt_backup(
     let mut identity = IdentityRow::new(member, cluster, BootGeneration(0));
     let old = backup.identity()?.unwrap_or_else(|| identity.clone());
     identity.highest = old.highest;
-    identity.restored_from = Some(old.cluster);
+    // The backup of a drill still has the definitions of the first backup.
+    identity.restored_from =
+        if old.is_unconfirmed() { old.restored_from } else { Some(old.cluster) };
     Ok([
         (StoreKey::single(IDENTITY), wire::encode(&identity)),
         (StoreKey::single(ROSTER), Roster::new().to_bytes()),

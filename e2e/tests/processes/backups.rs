@@ -130,6 +130,8 @@ fn a_rebuilt_member_keeps_its_users_and_revives_no_deleted_rule() {
     let other_backup = back_up(&mut old);
     let own_backup = back_up(&mut members[1]);
     define(&members, "later", "stream|from()|log()");
+    let problems = Receiver::start();
+    members[0].define_post_handler("kapacitor", "ops", &problems.url("/")).expect("defined");
     page(&members, &pager, "a", &["a"]);
 
     for (safe, has_user) in [(own_backup, true), (other_backup, false)] {
@@ -147,6 +149,7 @@ fn a_rebuilt_member_keeps_its_users_and_revives_no_deleted_rule() {
         assert_eq!(members[1].json("/users/ann").is_ok(), has_user);
     }
     page(&members, &pager, "b", &["a", "b"]);
+    assert!(problems.alerts().iter().all(|alert| !alert.id.starts_with("restored")));
 }
 
 #[test]
@@ -172,6 +175,64 @@ fn a_lost_cluster_comes_back_as_one() {
     }
     one_cluster(&members);
     page(&members, &pager, "a", &["a"]);
+}
+
+#[test]
+fn a_confirmed_member_sends_no_incident_that_is_over() {
+    let influxd = Influxd::start();
+    influxd.query("CREATE DATABASE d WITH NAME r");
+    let pager = Receiver::start();
+    let mut members = site(1, &pager, |member| follow(member, &influxd));
+    until("it has subscribed", || {
+        let has_subscribed = influxd.subscriptions("").keys().any(|(database, _)| database == "d");
+        if has_subscribed { Ok(()) } else { Err("not yet") }
+    });
+    let safe = back_up(&mut members[0]);
+    members[0].kill();
+    influxd.write("d", "cpu,host=repaired value=99");
+    influxd.write("d", "cpu,host=repaired value=1");
+
+    members[0].run();
+    pager.settle(QUIET);
+    let before = pager.count();
+    follow_section(REBUILD, &mut members[0], &safe);
+    follow_section("No other member is left", &mut members[0], &safe);
+    all_run(&members, "cpu");
+    until("a new incident is paged", || {
+        influxd.write("d", "cpu,host=new value=99");
+        if pager.count() > before { Ok(()) } else { Err("not yet") }
+    });
+    let sent: Vec<_> =
+        pager.settled(QUIET).into_iter().skip(before).map(|alert| alert.id).collect();
+    assert_eq!(sent, ["new"]);
+}
+
+#[test]
+fn mistakes_with_a_backup_are_refused() {
+    let shared_key = |member: &mut Member| _ = member.set_shared_key();
+    let mut members = site(1, &Receiver::start(), shared_key);
+    let production = &mut members[0];
+    let database = production.data_dir().join("kapacitor.redb");
+    let refused = production.cli(&["backup", &database.to_string_lossy()]);
+    assert!(refused.err.contains("is the database of a member"), "{refused:?}");
+
+    let safe = back_up(production);
+    let [mut copy, empty] = [(); 2].map(|()| cluster_of(1, shared_key).remove(0));
+    copy.set("[cluster]", "seeds", &format!("[\"{}\"]", production.rpc()));
+    follow_section(REBUILD, &mut copy, &safe);
+    let refused = empty.ctl(&["member", "add", &copy.rpc().to_string()]);
+    assert!(refused.err.contains("would lose its tasks"), "{refused:?}");
+
+    // The backup of a copy is still one of production.
+    let safe = back_up(&mut copy);
+    follow_section(REBUILD, &mut copy, &safe);
+    follow_section("No other member is left", &mut copy, &safe);
+    let refused = copy.ctl(&["member", "add", &production.rpc().to_string()]);
+    assert!(refused.err.contains("must not replace its definitions"), "{refused:?}");
+    holds(QUIET, "it does not join through its seeds", || match production.roster()?.len() {
+        1 => Ok(()),
+        count => Err(format!("{count} members")),
+    });
 }
 
 #[test]

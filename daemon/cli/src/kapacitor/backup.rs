@@ -3,6 +3,7 @@
 use std::fs::{self, File};
 use std::io::Write;
 use std::os::unix::fs::OpenOptionsExt as _;
+use std::path::Path;
 
 use client::Client;
 use client::backup::Restored;
@@ -34,11 +35,17 @@ async fn backup(call: Call) -> CommandResult {
     let client = call.client()?;
     if matches!(path, "-" | "/dev/stdout") {
         download(&client, &terminal::binary_output()?).await?;
+    } else if is_database_of_member(Path::new(path)) {
+        return Err(format!("{path} is the database of a member: choose another folder").into());
     } else {
         let partial = format!("{path}.part");
         save(&client, &partial, path).await.inspect_err(|_| drop(fs::remove_file(&partial)))?;
     }
     Ok(Output::default())
+}
+
+fn is_database_of_member(path: &Path) -> bool {
+    path.ends_with("kapacitor.redb") && path.with_file_name("server.id").exists()
 }
 
 /// Writes to `partial`, and renames it to `path` once it is complete.

@@ -110,7 +110,7 @@ pub struct FileError {
 
 impl FileError {
     /// For `map_err`.
-    pub(super) fn of(action: &'static str, path: &Path) -> impl Fn(io::Error) -> Self {
+    pub fn of(action: &'static str, path: &Path) -> impl Fn(io::Error) -> Self {
         move |source| Self { action, path: path.to_owned(), source }
     }
 }

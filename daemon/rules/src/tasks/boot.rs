@@ -31,12 +31,14 @@ impl Tasks {
         self.is_held.load(Ordering::Relaxed)
     }
 
-    /// Starts the tasks that were held, except those that the cluster has deleted.
+    /// Starts the tasks that were held, except those that the cluster has deleted. They start as
+    /// new ones, and so send no alert about the time before.
     pub async fn release(&self) {
-        let changing = self.begin_change().await;
+        let _changing = self.begin_change().await;
         self.is_held.store(false, Ordering::Relaxed);
-        drop(changing);
-        self.start_enabled().await;
+        for task in self.enabled().collect::<Vec<_>>() {
+            self.start_or_log(&task.id).await;
+        }
     }
 
     /// Starts every enabled task. A task that fails to start shows its error.

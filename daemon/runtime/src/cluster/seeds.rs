@@ -14,23 +14,19 @@ use super::probe::Dialer;
 const RETRY_DELAY: Duration = Duration::from_secs(1);
 
 /// Asks the seeds in order. The first seed creates the cluster if no other seed has one. A removed
-/// member waits until a user adds it again, and one from a backup until it is confirmed.
+/// member, or one from a backup, joins only if a user adds it.
 pub async fn join(member: MemberHandle, dialer: Dialer, own: Str, seeds: Vec<String>) {
     let Dialer { caller, header, .. } = dialer;
     let request = Request::AddMe(own.clone());
     let deadline = Call::AddMe.deadline();
     let mut logged = BTreeMap::new();
     loop {
-        let look = |m: &Member| (m.state(), m.was_removed(), m.is_unconfirmed(), m.readiness());
-        let Ok((state, was_removed, is_unconfirmed, readiness)) = member.look(look).await else {
+        let look = |m: &Member| (m.state(), m.was_removed(), m.is_restored(), m.readiness());
+        let Ok((state, was_removed, is_restored, readiness)) = member.look(look).await else {
             return;
         };
-        if seeds.is_empty() || state == ClusterState::Initialized {
+        if seeds.is_empty() || is_restored || state == ClusterState::Initialized {
             return;
-        }
-        if is_unconfirmed {
-            tokio::time::sleep(RETRY_DELAY).await;
-            continue;
         }
         if was_removed {
             if readiness == Readiness::Joining {

@@ -11,7 +11,7 @@ use model::{Str, Time};
 use runtime::cluster::member_handle::Gone;
 
 use super::ClusterProblem;
-use super::kinds::{KINDS, MUTED, RECEIVER, RESTART};
+use super::kinds::{KINDS, MUTED, RECEIVER, RESTART, RESTORED};
 use crate::App;
 
 pub(crate) const TOPIC: &str = runtime::PROBLEMS_TOPIC;
@@ -45,9 +45,10 @@ impl ProblemAlerts {
         let (has_handler, on): (bool, Vec<CurrentAlert>) = app.member.look(look).await?;
         let now = clock::elapsed();
         let mut events = Vec::new();
-        // An alert about a silence of all alerts would only be sent after its end.
+        // An alert about a silence of all alerts, or about a member that sends nothing, would only
+        // be sent after its end.
         let can_be_sent = |found: &&ClusterProblem| {
-            has_handler && !would_loop(found) && found.problem.kind != MUTED
+            has_handler && !would_loop(found) && ![MUTED, RESTORED].contains(&&*found.problem.kind)
         };
         for problem in problems.iter().filter(can_be_sent) {
             let id = id_of(problem);

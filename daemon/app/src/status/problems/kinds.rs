@@ -56,6 +56,8 @@ pub(super) struct Symptom {
 pub const RECEIVER: &str = "receiver";
 /// The kind for silences that match all alerts.
 pub(super) const MUTED: &str = "muted";
+/// The kind for a member that has started from a backup.
+pub(super) const RESTORED: &str = "restored";
 /// The kind for handlers whose service is not set up.
 pub const SECTION: &str = "section";
 /// The kind for tasks that fail on every input.
@@ -74,7 +76,7 @@ const fn kind(name: &'static str, delay: Duration, find: Find) -> ProblemKind {
 
 /// All kinds, the worst first.
 pub(super) const KINDS: [ProblemKind; 38] = [
-    kind("restored", Duration::ZERO, restored),
+    kind(RESTORED, Duration::ZERO, restored),
     kind(RECEIVER, RETRY, receivers),
     kind(MUTED, Duration::ZERO, mutings),
     kind("crash", Duration::ZERO, crashes),

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use gossip::{AddError, AddStep, Admission, Dialled, Key, Roster, Service, plan_add};
-use model::Str;
+use model::{ClusterId, Str};
 use rpc::{
     Answer, ClusterState, HelloReply, Join, Refusal, Reply, Request, SharedTable, SpecKey,
     SpecState,
@@ -17,7 +17,7 @@ use crate::input::{CallError, Ticket};
 use crate::member::Member;
 use crate::member::calls::{CallResult, Purpose};
 use crate::output::{Done, Output, Severity};
-use crate::specs::row_key;
+use crate::specs::{has_task, row_key};
 
 /// The timeout for checking one advertised address.
 const PROBE_WAIT: Duration = Duration::from_secs(5);
@@ -27,6 +27,10 @@ const INVITE: &str = "run `kapacitorctl member invite` on it, then run the comma
                       the code can be used once, within an hour";
 /// The remedy if keys are configured.
 const SAME_KEYS: &str = "set the same [cluster] keys-file on it";
+
+/// The refusal of a member whose backup has the only copy of the tasks.
+const CLUSTER_IS_EMPTY: &str = "it has started from a backup, and would lose its tasks to a cluster that has \
+                                none: run `kapacitorctl member confirm` on it, and add the others there";
 
 /// The progress of a `member add`. The steps fill in the fields from top to bottom.
 #[derive(Clone, Debug, Default)]
@@ -54,6 +58,11 @@ impl Member {
         let Some(mut add) = self.current_add() else { return };
         let address = add.address.clone();
         let error = match (result, add.admission.take()) {
+            (Ok(Ok(Reply::Hello(hello))), None)
+                if self.membership.identity.restored_from == Some(hello.hello.cluster) =>
+            {
+                CommandError::BackupOf { address }
+            }
             (Ok(Ok(Reply::Hello(hello))), None) => {
                 add.hello = Some(*hello);
                 self.next_add_step(add);
@@ -174,10 +183,7 @@ impl Member {
             }
             return Ok(Reply::Joined(Vec::new()));
         }
-        // A backup has definitions that its cluster has deleted since, and no longer remembers.
-        if self.is_unconfirmed() || self.membership.identity.restored_from == Some(cluster) {
-            self.drop_specs();
-        }
+        self.give_up_backup(cluster, &specs)?;
         let contributed = self.join_specs(specs, highest);
         let mut roster = Roster::new();
         roster.merge(entries);
@@ -186,6 +192,25 @@ impl Member {
         self.push_to_all(SharedTable::Tasks, 0);
         self.log(Severity::Info, "joined a cluster", &[("cluster", &cluster)]);
         Ok(Reply::Joined(contributed))
+    }
+
+    /// Drops the specs that came from a backup, before a join. The cluster may have deleted some
+    /// since, and no longer remember that.
+    fn give_up_backup(
+        &mut self,
+        cluster: ClusterId,
+        theirs: &[(SpecKey, SpecState)],
+    ) -> Result<(), Refusal> {
+        let is_origin = self.membership.identity.restored_from == Some(cluster);
+        if !is_origin && !self.is_unconfirmed() {
+            return Ok(());
+        }
+        let cluster_has_task = has_task(theirs.iter().map(|(key, state)| (key, state)));
+        if !is_origin && !cluster_has_task && has_task(self.specs.iter()) {
+            return Err(Refusal::NotNow(CLUSTER_IS_EMPTY.into()));
+        }
+        self.drop_specs();
+        Ok(())
     }
 
     /// Accepts the key of the cluster that is about to add this member.

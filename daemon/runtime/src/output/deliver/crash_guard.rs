@@ -8,7 +8,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{File, OpenOptions};
-use std::io::{self, Read as _};
+use std::io::Read as _;
 use std::os::unix::fs::{FileExt as _, OpenOptionsExt as _};
 use std::path::Path;
 use std::pin::pin;
@@ -18,6 +18,7 @@ use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use host::store::FileError;
 use host::store::disk_health::DISK_WAIT;
 use host::system::{clock, fault_injection};
 use model::Time;
@@ -73,12 +74,14 @@ struct Slots {
 
 impl CrashGuard {
     /// Loads the deliveries that a crash interrupted. `began` is the start time of the member.
-    pub fn open(directory: &Path, began: Instant) -> io::Result<Self> {
+    pub fn open(directory: &Path, began: Instant) -> Result<Self, FileError> {
         let mut options = OpenOptions::new();
         options.read(true).write(true).create(true).truncate(false).mode(0o600);
-        let file = options.open(directory.join(FILE))?;
+        let path = directory.join(FILE);
+        let failed = FileError::of("open", &path);
+        let file = options.open(&path).map_err(&failed)?;
         let mut left = Vec::new();
-        (&file).take(MAX_BYTES).read_to_end(&mut left)?;
+        (&file).take(MAX_BYTES).read_to_end(&mut left).map_err(&failed)?;
         let mut all: Vec<Slot> = left.as_chunks().0.to_vec();
         for [.., crashes, is_running] in &mut all {
             *crashes = crashes.saturating_add(*is_running);
@@ -92,7 +95,7 @@ impl CrashGuard {
         let (done, written) = watch::channel(0);
         let of_thread = slots.clone();
         let write = move || write_changes(&file, &of_thread, &wakes, &done);
-        thread::Builder::new().name(FILE.to_owned()).spawn(write)?;
+        thread::Builder::new().name(FILE.to_owned()).spawn(write).map_err(failed)?;
         Ok(Self {
             began,
             slots,
