@@ -120,7 +120,7 @@ fn a_deleted_task_comes_back() {
 #[test]
 fn a_rebuilt_member_keeps_its_users_and_revives_no_deleted_rule() {
     let pager = Receiver::start();
-    let mut members = site(2, &pager, |_| ());
+    let mut members = site(2, &pager, |member| _ = member.set("[auth]", "enabled", "true"));
     let user = json!({"name": "ann", "password": "correct horse battery", "type": "admin"});
     members[1].send("POST", "/users", &user).expect("created");
     // The cluster has no trace of this rule, as when it was deleted days ago.
@@ -180,17 +180,18 @@ fn a_lost_cluster_comes_back_as_one() {
 #[test]
 fn a_confirmed_member_sends_no_incident_that_is_over() {
     let influxd = Influxd::start();
-    influxd.query("CREATE DATABASE d WITH NAME r");
+    influxd.query("CREATE DATABASE telegraf");
     let pager = Receiver::start();
     let mut members = site(1, &pager, |member| follow(member, &influxd));
     until("it has subscribed", || {
-        let has_subscribed = influxd.subscriptions("").keys().any(|(database, _)| database == "d");
+        let has_subscribed =
+            influxd.subscriptions("").keys().any(|(database, _)| database == "telegraf");
         if has_subscribed { Ok(()) } else { Err("not yet") }
     });
     let safe = back_up(&mut members[0]);
     members[0].kill();
-    influxd.write("d", "cpu,host=repaired value=99");
-    influxd.write("d", "cpu,host=repaired value=1");
+    influxd.write("telegraf", "cpu,host=repaired value=99");
+    influxd.write("telegraf", "cpu,host=repaired value=1");
 
     members[0].run();
     pager.settle(QUIET);
@@ -199,7 +200,7 @@ fn a_confirmed_member_sends_no_incident_that_is_over() {
     follow_section("No other member is left", &mut members[0], &safe);
     all_run(&members, "cpu");
     until("a new incident is paged", || {
-        influxd.write("d", "cpu,host=new value=99");
+        influxd.write("telegraf", "cpu,host=new value=99");
         if pager.count() > before { Ok(()) } else { Err("not yet") }
     });
     let sent: Vec<_> =
@@ -257,7 +258,7 @@ fn empty_members_wait_for_a_rebuilt_seed() {
 #[test]
 fn a_drill_with_the_configuration_of_production_has_no_effect() {
     let influxd = Influxd::start();
-    influxd.query("CREATE DATABASE d WITH NAME r");
+    influxd.query("CREATE DATABASE telegraf");
     let outside = Receiver::start();
     let mut members = prepare(2);
     let seeds = format!("[\"{}\"]", members[0].rpc());
@@ -271,7 +272,7 @@ fn a_drill_with_the_configuration_of_production_has_no_effect() {
     define(&members, "cpu", STREAM);
     let subscriptions = until("both members have subscribed", || {
         let all = influxd.subscriptions("");
-        let count = all.keys().filter(|(database, _)| database == "d").count();
+        let count = all.keys().filter(|(database, _)| database == "telegraf").count();
         if count == 2 { Ok(all) } else { Err(format!("{all:?}")) }
     });
 
@@ -293,13 +294,17 @@ fn a_drill_with_the_configuration_of_production_has_no_effect() {
     spare.run();
     reported(std::slice::from_ref(&spare), &RESTORED, || {});
     let written =
-        spare.ask("POST", "/cluster/write?db=d&rp=r", b"cpu value=1").expect("a response");
+        spare.ask("POST", "/cluster/write?db=telegraf", b"cpu value=1").expect("a response");
     assert_eq!(written.status, 503);
     assert_eq!(spare.cli(&["reload", "restless"]).code, Some(0));
     assert_eq!(spare.cli(&["delete", "tasks", "cpu"]).code, Some(0));
     holds(QUIET, "production and the outside notice nothing", || {
-        let seen = (outside.count(), influxd.subscriptions(""), members[0].roster()?.len());
-        if seen == (before, subscriptions.clone(), 2) { Ok(()) } else { Err(format!("{seen:?}")) }
+        let sent = outside.received().into_iter().skip(before);
+        let sent: Vec<_> =
+            sent.map(|sent| String::from_utf8_lossy(&sent.body).into_owned()).collect();
+        let seen = (sent, influxd.subscriptions(""), members[0].roster()?.len());
+        let expected = (Vec::new(), subscriptions.clone(), 2);
+        if seen == expected { Ok(()) } else { Err(format!("{seen:?}")) }
     });
     let listed = follow_section("A drill", &mut spare, &safe);
     assert!(listed.contains("restless") && listed.contains("problems"), "{listed}");

@@ -269,7 +269,11 @@ fn a_deleted_file_is_mentioned_in_the_log() {
             member.write(&format!("cpu,host={host} value=99")).expect("accepted");
             until("the event is saved", || {
                 let events = member.events("cpu")?;
-                if events.contains_key(host) { Ok(()) } else { Err(format!("{events:?}")) }
+                if events.contains_key(&format!("cpu:host={host}")) {
+                    Ok(())
+                } else {
+                    Err(format!("{events:?}"))
+                }
             });
         }
         member.kill();

@@ -81,7 +81,7 @@ fn a_single_member_with_a_full_disk_sends_no_heartbeat_and_can_be_backed_up() {
     let switch = Receiver::start();
     member.set("[alert]", "heartbeat-url", &format!("{:?}", switch.url("/")));
     member.set_data_dir(&disk.0.join("data")).run();
-    member.define("every", EVERY);
+    member.define("every", "stream|from()|log()");
     switch.wait_for(1);
     let filler = disk.fill();
     define_while_full(&member);

@@ -22,7 +22,7 @@ use crate::App;
 const INTERVAL: Duration = Duration::from_mins(1);
 
 /// Alerting has stopped if all members have a problem of one of these kinds.
-const FATAL_EVERYWHERE: [&str; 5] = ["section", "disk", "influxdb", "subscription", "no-points"];
+const FATAL_EVERYWHERE: [&str; 4] = ["section", "influxdb", "subscription", "no-points"];
 
 #[derive(Default)]
 pub(super) struct Heartbeat {
@@ -35,6 +35,7 @@ impl Heartbeat {
         let Some(url) = &app.config.alert.heartbeat_url else { return Ok(()) };
         if clock::elapsed() < self.next
             || has_fatal(problems)
+            || are_all_disks_failing(app, problems)
             || has_halted_task(app, problems).await?
         {
             return Ok(());
@@ -68,6 +69,16 @@ fn has_fatal(problems: &Problems) -> bool {
             || problem.kind == MUTED
             || (FATAL_EVERYWHERE.contains(&&*problem.kind) && members.len() >= list.members.len())
     })
+}
+
+/// True if no member can save alerts, so that all will soon stop raising them. The problem alone
+/// does not prove that: it also lasts from a refused edit until the next one.
+fn are_all_disks_failing(app: &App, problems: &Problems) -> bool {
+    let list = problems.lock();
+    let is_everywhere = |found: &ClusterProblem| {
+        found.problem.kind == "disk" && found.members.len() >= list.members.len()
+    };
+    app.disk_health.trouble().is_some() && list.all().iter().any(is_everywhere)
 }
 
 /// True if an enabled task is halted on all members that have started it.
