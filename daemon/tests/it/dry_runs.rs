@@ -83,7 +83,7 @@ async fn it_is_refused_in_a_body() {
         ("/config/pagerduty2/", json!({"set": {"enabled": false}})),
         ("/tasks", task("new", ALERT)),
         ("/silences", json!({"match": ["host=a"], "end": "2100-01-01T00:00:00Z"})),
-        ("/users", json!({"name": "ann", "password": "correct horse battery", "type": "admin"})),
+        ("/loglevel", json!({"level": "debug"})),
         ("/cluster/members", json!({"rpc-address": "127.0.0.1:1"})),
     ] {
         body["dry-run"] = true.into();

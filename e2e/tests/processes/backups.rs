@@ -272,8 +272,10 @@ fn a_drill_with_the_configuration_of_production_has_no_effect() {
     define(&members, "cpu", STREAM);
     let subscriptions = until("both members have subscribed", || {
         let all = influxd.subscriptions("");
-        let count = all.keys().filter(|(database, _)| database == "telegraf").count();
-        if count == 2 { Ok(all) } else { Err(format!("{all:?}")) }
+        let is_own = |member: &Member| {
+            all.contains_key(&("telegraf".to_owned(), format!("kapacitor-{}", member.id())))
+        };
+        if all.len() == 2 && members.iter().all(is_own) { Ok(all) } else { Err(format!("{all:?}")) }
     });
 
     // These reach the outside without any point. Only the backup keeps them.
