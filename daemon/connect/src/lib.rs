@@ -19,8 +19,8 @@ use std::sync::Arc;
 use std::time::Duration;
 use std::{io, iter};
 
-use rustls::RootCertStore;
 use rustls::client::danger::ServerCertVerifier;
+use rustls::{AlertDescription, CertificateError, OtherError, RootCertStore};
 use rustls_pki_types::pem::PemObject;
 use rustls_pki_types::{CertificateDer, PrivateKeyDer, pem};
 
@@ -73,20 +73,26 @@ pub enum TlsError {
     Client(#[from] reqwest::Error),
 }
 
-/// Words in the errors of rustls, and what to do about them.
-const TLS_ADVICE: [(&str, &str); 5] = [
-    (
-        "HandshakeFailure",
-        "the server must offer ECDHE with AES-GCM or ChaCha20, and may need a client certificate",
-    ),
-    ("ProtocolVersion", "the server must offer TLS 1.2 or 1.3"),
-    ("UnsupportedCertVersion", "the server needs a certificate of X.509 version 3"),
-    ("BadSignature", "an RSA key needs at least 2048 bits"),
-    (
-        "UnknownIssuer",
-        "add its CA to the configured CA file, or else to /etc/ssl/certs; on Kubernetes, set spec.trustedCA",
-    ),
-];
+/// What to do about a server whose TLS settings or certificate are refused.
+fn tls_advice(error: &rustls::Error) -> Option<&'static str> {
+    use rustls::Error::{AlertReceived, InvalidCertificate};
+    Some(match error {
+        AlertReceived(AlertDescription::HandshakeFailure) => {
+            "the server must offer ECDHE with AES-GCM or ChaCha20, and may need a client certificate"
+        }
+        AlertReceived(AlertDescription::ProtocolVersion) => "the server must offer TLS 1.2 or 1.3",
+        InvalidCertificate(CertificateError::Other(OtherError(error)))
+            if matches!(error.downcast_ref(), Some(webpki::Error::UnsupportedCertVersion)) =>
+        {
+            "the server needs a certificate of X.509 version 3"
+        }
+        InvalidCertificate(CertificateError::BadSignature) => "an RSA key needs at least 2048 bits",
+        InvalidCertificate(CertificateError::UnknownIssuer) => {
+            "add its CA to the configured CA file, or else to /etc/ssl/certs; on Kubernetes, set spec.trustedCA"
+        }
+        _ => return None,
+    })
+}
 
 /// Formats an error and its causes on one line, outermost first. Skips a cause that the text
 /// already contains, and explains why a server's TLS settings or certificate are refused.
@@ -101,8 +107,9 @@ pub fn causes(error: &(dyn Error + 'static)) -> String {
         }
         next = cause.source();
     }
-    match TLS_ADVICE.iter().find(|(word, advice)| text.contains(word) && !text.contains(advice)) {
-        Some((_, advice)) => format!("{text} ({advice})"),
+    let advice = error_chain(error).find_map(|cause| tls_advice(cause.downcast_ref()?));
+    match advice.filter(|advice| !text.contains(advice)) {
+        Some(advice) => format!("{text} ({advice})"),
         None => text,
     }
 }

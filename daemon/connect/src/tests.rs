@@ -54,3 +54,11 @@ fn every_cause_is_shown_once() {
     let unusable = TlsError::Unusable("key", rustls::Error::General("odd".to_owned()));
     assert_eq!(causes(&unusable), unusable.to_string());
 }
+
+#[test]
+fn a_tls_error_gets_its_advice_also_inside_others() {
+    let unknown = rustls::Error::InvalidCertificate(CertificateError::UnknownIssuer);
+    let text = causes(&io::Error::other(io::Error::other(unknown)));
+    assert!(text.contains("(add its CA"), "{text}");
+    assert_eq!(causes(&io::Error::other("UnknownIssuer")), "UnknownIssuer");
+}
