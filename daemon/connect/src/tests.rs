@@ -57,7 +57,7 @@ fn every_cause_is_shown_once() {
 
 #[test]
 fn a_tls_error_gets_its_advice_also_inside_others() {
-    let unknown = rustls::Error::InvalidCertificate(CertificateError::UnknownIssuer);
+    let unknown = rustls::Error::InvalidCertificate(rustls::CertificateError::UnknownIssuer);
     let text = causes(&io::Error::other(io::Error::other(unknown)));
     assert!(text.contains("(add its CA"), "{text}");
     assert_eq!(causes(&io::Error::other("UnknownIssuer")), "UnknownIssuer");
