@@ -12,8 +12,9 @@ RELEASE   = $(BUILDS)/$(TARGET)/release
 DEBUG     = $(BUILDS)/$(addsuffix /,$(CARGO_BUILD_TARGET))debug
 ARCHS    ?= amd64 arm64
 IMAGES   := kapacitord kapacitor-operator
-# The full name of an image. Without REGISTRY, it is the one that the operator's chart expects.
-image     = $(or $(REGISTRY),kapacitor)/$(1):$(shell release/version.sh)
+# The full name of an image. Without REGISTRY, it is the one that the operator's chart expects,
+# which no public registry can serve.
+image     = $(or $(REGISTRY),localhost)/$(1):$(shell release/version.sh)
 
 # These put debug programs into images, so they share one static build.
 test-all e2e kube-up: export CARGO_BUILD_TARGET = $(TARGET)

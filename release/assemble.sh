@@ -29,7 +29,7 @@ for pair; do
 done
 
 image() { # NAME
-    python3 release/mkimage.py "$files/$1-$version.oci.tar" "kapacitor/$1:$version" --target "$1" "${folders[@]}" --gzip \
+    python3 release/mkimage.py "$files/$1-$version.oci.tar" "localhost/$1:$version" --target "$1" "${folders[@]}" --gzip \
         --label "org.opencontainers.image.version=$version" --label "org.opencontainers.image.revision=$commit"
 }
 image kapacitord

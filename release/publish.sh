@@ -22,7 +22,7 @@ cp "$release"/* "$files"
 rm "$files/SHA256SUMS"
 mkdir "$work/charts"
 for chart in "$release"/*.tgz; do tar -xzf "$chart" -C "$work/charts"; done
-find "$work/charts" -type f -exec sed -i -E "s#(^|[ \"])kapacitor/(kapacitord|kapacitor-operator)\b#\1$registry/\2#g" {} +
+find "$work/charts" -type f -exec sed -i -E "s#(^|[ \"])localhost/(kapacitord|kapacitor-operator)\b#\1$registry/\2#g" {} +
 [ -z "${GITHUB_REPOSITORY-}" ] || release/link_charts.sh "$GITHUB_SERVER_URL/$GITHUB_REPOSITORY" "v$version" "$work"/charts/*
 package_charts
 

@@ -14,9 +14,9 @@ annotations:
   artifacthub.io/operatorCapabilities: Seamless Upgrades
   artifacthub.io/images: |
     - name: kapacitor-operator
-      image: kapacitor/kapacitor-operator:0.1.0
+      image: localhost/kapacitor-operator:0.1.0
     - name: kapacitord
-      image: kapacitor/kapacitord:0.1.0
+      image: localhost/kapacitord:0.1.0
   artifacthub.io/crds: |
     - kind: KapacitorCluster
       version: v1alpha1

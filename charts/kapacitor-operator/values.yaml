@@ -1,6 +1,6 @@
 image:
   # Image of the operator, without tag.
-  repository: kapacitor/kapacitor-operator
+  repository: localhost/kapacitor-operator
   # Tag; empty: the chart's appVersion.
   tag: ""
   # sha256:…; wins over the tag.
@@ -10,7 +10,7 @@ image:
 
 memberImage:
   # Image for clusters that do not specify one, without tag. A change restarts their members.
-  repository: kapacitor/kapacitord
+  repository: localhost/kapacitord
   # Tag; empty: the chart's appVersion.
   tag: ""
   # Digest, sha256:…; it wins over the tag.

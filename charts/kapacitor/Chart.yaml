@@ -12,4 +12,4 @@ annotations:
   artifacthub.io/license: Apache-2.0
   artifacthub.io/images: |
     - name: kapacitord
-      image: kapacitor/kapacitord:0.1.0
+      image: localhost/kapacitord:0.1.0

@@ -372,7 +372,7 @@ class LocalKubernetes:
                 'tag',
                 '--force',
                 'localhost/%s:e2e' % name,
-                'docker.io/kapacitor/%s:%s' % (name, version),
+                'localhost/%s:%s' % (name, version),
             )
 
     def end(self):

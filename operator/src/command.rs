@@ -35,7 +35,7 @@ enum Command {
 #[derive(Debug, Args)]
 struct Flags {
     /// Image for clusters that do not specify one
-    #[arg(long, default_value = concat!("kapacitor/kapacitord:", env!("CARGO_PKG_VERSION")))]
+    #[arg(long, default_value = concat!("localhost/kapacitord:", env!("CARGO_PKG_VERSION")))]
     image: String,
     /// Namespaces to watch, separated by commas [default: all]
     #[arg(long, value_delimiter = ',')]
@@ -146,7 +146,8 @@ async fn lead(lease_name: &str, health: &Health, context: &Arc<Context>) -> anyh
 }
 
 async fn check(flags: &Flags, context: Arc<Context>) -> anyhow::Result<()> {
-    health::check_crd(&context).await.map_err(anyhow::Error::msg)?;
+    let errors = health::list_errors(&context).await;
+    anyhow::ensure!(errors.is_empty(), "{}", errors.join("; "));
     print(&format!("{} leads\n", lease::leader(&context.client, &flags.lease_name).await?))
 }
 

@@ -13,7 +13,7 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version }}
 {{- define "kapacitor.testImage" -}}
 {{- if .Values.test.image }}{{ .Values.test.image }}
 {{- else }}
-{{- $repository := .Values.image.repository | default "kapacitor/kapacitord" }}
+{{- $repository := .Values.image.repository | default "localhost/kapacitord" }}
 {{- if .Values.image.digest }}{{ $repository }}@{{ .Values.image.digest }}
 {{- else }}{{ $repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}{{ end }}
 {{- end }}

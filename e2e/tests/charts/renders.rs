@@ -89,6 +89,19 @@ fn wrong_values_are_refused_with_the_reason() {
     assert!(sets >= 4, "{sets} sets of values");
 }
 
+/// Anyone may own a name on a public registry. `release/publish.sh` replaces `localhost`.
+#[test]
+fn default_images_cannot_be_pulled_from_a_stranger() {
+    for (chart, values) in [("kapacitor", "minimal"), ("kapacitor-operator", "default")] {
+        let values = folder(chart).join(format!("{values}.values.yaml"));
+        let rendered = template(chart, &values).unwrap_or_else(|error| panic!("{error}"));
+        let is_image = |line: &&str| line.contains(" image: ") || line.contains("--image=");
+        let images: Vec<&str> = rendered.lines().filter(is_image).collect();
+        assert!(!images.is_empty(), "{chart}");
+        assert!(images.iter().all(|image| image.contains("localhost/kapacitor")), "{images:?}");
+    }
+}
+
 #[test]
 fn charts_pass_lint() {
     for chart in CHARTS {
