@@ -13,6 +13,7 @@ mod dry_runs;
 mod ending_alerts;
 mod event_time;
 mod exec_permission;
+mod external_path;
 mod forward_writes;
 mod history;
 mod http_client;

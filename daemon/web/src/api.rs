@@ -9,6 +9,7 @@ mod config;
 mod debug_vars;
 mod doctor;
 pub(crate) mod explain;
+mod external_path;
 mod frame;
 pub(crate) mod handler_tests;
 pub(crate) mod history;

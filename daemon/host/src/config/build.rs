@@ -107,9 +107,10 @@ fn build_http(table: &Element<'_>, auth: &Auth) -> Http {
         );
     }
     let external_url = table.parse("external-url", parse_url);
-    // The origin of the external URL as browsers send it: without the default port, for example.
-    let own_origin = external_url.as_deref().and_then(|url| reqwest::Url::parse(url).ok());
-    let own_origin = own_origin.map(|url| url.origin().ascii_serialization());
+    // The external URL as browsers send it: without the default port, for example.
+    let normalized = external_url.as_deref().and_then(|url| reqwest::Url::parse(url).ok());
+    let own_origin = normalized.as_ref().map(|url| url.origin().ascii_serialization());
+    let external_path = normalized.as_ref().map_or("", |url| url.path().trim_end_matches('/'));
     Http {
         bind: table.parse("bind-address", Listen::parse),
         advertise: table.parse("advertise-address", Advertise::parse),
@@ -120,6 +121,7 @@ fn build_http(table: &Element<'_>, auth: &Auth) -> Http {
             .chain(own_origin)
             .collect(),
         external_url: external_url.map(|url| url.trim_end_matches('/').to_owned()),
+        external_path: external_path.to_owned(),
         alert_link: table.parse("alert-link", AlertLink::parse),
         log_enabled: table.get("log-enabled"),
         https,

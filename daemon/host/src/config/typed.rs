@@ -82,6 +82,8 @@ pub struct Http {
     pub alert_link: Option<AlertLink>,
     /// Without a final slash.
     pub external_url: Option<String>,
+    /// The path of `external_url` as browsers send it, without a final slash. May be empty.
+    pub external_path: String,
     pub log_enabled: bool,
     /// `Some` if `https-enabled` is set.
     pub https: Option<Https>,

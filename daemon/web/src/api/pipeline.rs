@@ -3,6 +3,7 @@
 //! Writes pass the same stages, but not the router. A fleet sends them hundreds of times a second,
 //! and the router's layers would cost more than their points.
 
+use std::future::ready;
 use std::sync::Arc;
 
 use app::App;
@@ -10,7 +11,7 @@ use app::status::problems::Problems;
 use axum::extract::{DefaultBodyLimit, MatchedPath, Request, State};
 use axum::http::{Extensions, HeaderMap};
 use axum::middleware::{Next, from_fn_with_state};
-use axum::response::{IntoResponse as _, Response};
+use axum::response::{IntoResponse as _, Redirect, Response};
 use axum::{Extension, Router};
 use futures::future::BoxFuture;
 use host::access::auth::permissions::{Caller, Needs};
@@ -19,6 +20,7 @@ use tower_http::CompressionLevel;
 use tower_http::compression::CompressionLayer;
 use tower_http::compression::predicate::{Predicate as _, SizeAbove};
 
+use super::external_path::{ExternalPath, Target};
 use super::request::Params;
 use super::response::{ApiError, Streamed};
 use super::routes::{self, Route, RouteRules};
@@ -29,6 +31,7 @@ const DECLINES_EXEC: &str = "x-kapacitor-without-exec";
 
 /// Serves the API, and the routes of the status page behind the same logins.
 pub struct Api {
+    external_path: ExternalPath,
     stages: Arc<Stages>,
     router: Arc<Router>,
 }
@@ -46,6 +49,8 @@ impl Api {
         let gzip = CompressionLayer::new().gzip(true).quality(CompressionLevel::Fastest);
         let mut all = routes::all();
         all.extend(page_routes);
+        let paths = all.iter().map(|route| &*route.path);
+        let external_path = ExternalPath::new(&app.config.http.external_path, paths);
         let stages = Arc::new(Stages { app: app.clone(), rules: RouteRules::of(&all), error_page });
         let router = all
             .into_iter()
@@ -57,12 +62,24 @@ impl Api {
             .layer(from_fn_with_state(stages.clone(), routed))
             .layer(gzip.compress_when(has_body.and(is_buffered)))
             .with_state(app);
-        Self { stages, router: Arc::new(router) }
+        Self { external_path, stages, router: Arc::new(router) }
     }
 }
 
 impl Responder for Api {
-    fn respond(self: Arc<Self>, request: Request) -> BoxFuture<'static, Response> {
+    fn respond(self: Arc<Self>, mut request: Request) -> BoxFuture<'static, Response> {
+        match self.external_path.target(request.uri()) {
+            Target::Unchanged => {}
+            Target::Stripped(uri) => *request.uri_mut() = uri,
+            // A browser that logged in here would send its password to all paths of the host.
+            Target::Redirect(location) => {
+                let handler = move |_, _| ready(Redirect::temporary(&location).into_response());
+                return Box::pin(
+                    async move { self.stages.run(Needs::Nothing, request, handler).await },
+                );
+            }
+        }
+
         let Some(needs) = routes::needs_of_write(request.method(), request.uri().path()) else {
             return self.router.clone().respond(frame::without_preview(request));
         };

@@ -35,7 +35,8 @@ pub(super) static SECTIONS: &[ConfigSection] = &[
         "alert-link" = Text("");
         /// The address at which people reach the status page, such as
         /// https://kapacitor.example.com. Messages of handlers with `notify` link to it, and its
-        /// pages may make changes. Empty: no links.
+        /// pages may make changes. If it has a path, the page and the API are served under that
+        /// path, too. Empty: no links.
         "external-url" = Text("");
         /// Log one line per request. Successful reads and writes of points have the level DEBUG.
         "log-enabled" = Bool(true);
