@@ -21,12 +21,6 @@ spec:
   rules:
     - matches:
         - path: {type: PathPrefix, value: {{ $url.path | default "/" | quote }}}
-      {{- if $url.path }}
-      filters:
-        - type: URLRewrite
-          urlRewrite:
-            path: {type: ReplacePrefixMatch, replacePrefixMatch: /}
-      {{- end }}
       backendRefs:
         - {name: {{ include "kapacitor.name" . }}, port: 9092}
 {{- end }}

@@ -1,8 +1,5 @@
 {{- if .Values.ingress.enabled }}
 {{- $url := include "kapacitor.externalUrl" . | fromYaml }}
-{{- if $url.path }}
-{{- fail (printf "an Ingress cannot remove the path %s from requests: give externalUrl a host of its own, or use httpRoute" $url.path) }}
-{{- end }}
 apiVersion: networking.k8s.io/v1
 kind: Ingress
 metadata:
@@ -29,7 +26,7 @@ spec:
     - host: {{ quote $url.hostname }}
       http:
         paths:
-          - path: /
+          - path: {{ $url.path | default "/" | quote }}
             pathType: Prefix
             backend:
               service:

@@ -1,6 +1,6 @@
-//! The status page under an external name. The test plays the ingress controller: it follows the
-//! chart's Ingress to the Service, and sends the headers of a browser's request whose TLS has ended
-//! there.
+//! The status page under an external name and path. The test plays the ingress controller: it
+//! follows the chart's Ingress to the Service, and sends the headers of a browser's request whose
+//! TLS has ended there.
 
 use std::net::SocketAddr;
 use std::time::UNIX_EPOCH;
@@ -16,15 +16,16 @@ use crate::namespace::{Namespace, must};
 const VALUES: &str = "
 replicas: 2
 persistence: {size: 64Mi}
-externalUrl: https://kapacitor.example.com:443/
+externalUrl: https://kapacitor.example.com:443/kapacitor
 service: {type: NodePort}
 ingress: {enabled: true}
 ";
 
-/// A browser that has opened the page at `https://HOST`.
+/// A browser that has opened the page at `https://HOST/PREFIX`.
 struct Browser {
     service: SocketAddr,
     host: String,
+    prefix: String,
 }
 
 impl Browser {
@@ -38,7 +39,8 @@ impl Browser {
             ("X-Forwarded-Proto", "https"),
             ("X-Forwarded-For", "192.0.2.1"),
         ];
-        http::request(self.service, method, path, &headers, form.as_bytes())
+        let path = format!("{}{path}", self.prefix);
+        http::request(self.service, method, &path, &headers, form.as_bytes())
             .map_err(|error| error.to_string())
     }
 
@@ -69,8 +71,17 @@ fn silences_and_acknowledgements_work_under_the_external_name() {
     let port = &namespace.get("service", &text(&backend["name"]))["spec"]["ports"][0];
     assert_eq!(port["name"], backend["port"]["name"]);
     let service = format!("{}:{}", node(), port["nodePort"]).parse().expect("an address");
-    let browser = Browser { service, host: text(&rule["host"]) };
-    let stranger = Browser { service, host: "evil.example".to_owned() };
+    let prefix = text(&rule["http"]["paths"][0]["path"]);
+    assert_eq!(prefix, "/kapacitor");
+    let browser = Browser { service, host: text(&rule["host"]), prefix: prefix.clone() };
+    let stranger = Browser { service, host: "evil.example".to_owned(), prefix };
+
+    for (path, status) in [("", 307), ("/", 303), ("/kapacitor/v1/ping", 204)] {
+        until(&format!("{path:?} below the external path has the status {status}"), || {
+            let answer = browser.send("GET", path, "")?;
+            if answer.status == status { Ok(()) } else { Err(answer.status.to_string()) }
+        });
+    }
 
     for (page, action, fields, list) in [
         ("/ui/alert?topic=hot&id=a", "/ui/acknowledge", "topic=hot&id=a", "acknowledgements"),
