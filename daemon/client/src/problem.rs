@@ -1,6 +1,6 @@
 //! `/problems`: everything that stops alerts from being raised or delivered, on any member.
 
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 
 use crate::{Client, Error};
 
@@ -18,9 +18,28 @@ pub struct Problem {
     pub members: Vec<String>,
 }
 
+/// Says that no task is enabled, or that none has had data. This is not a problem.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Idle {
+    pub text: String,
+    pub remedy: String,
+}
+
+#[derive(Clone, Debug, Deserialize)]
+pub struct ProblemList {
+    #[serde(default)]
+    pub problems: Vec<Problem>,
+    pub idle: Option<Idle>,
+}
+
 impl Client {
     /// The problems of the whole cluster.
     pub async fn problems(&self) -> Result<Vec<Problem>, Error> {
-        self.get_list(&["problems"], &[]).await
+        Ok(self.problem_list().await?.problems)
+    }
+
+    /// The problems of the whole cluster, and whether it is idle.
+    pub async fn problem_list(&self) -> Result<ProblemList, Error> {
+        self.get(&["problems"], &[]).await
     }
 }

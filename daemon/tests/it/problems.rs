@@ -76,3 +76,28 @@ async fn every_member_shows_what_stops_alerts_on_any() {
     })
     .await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_cluster_is_idle_until_a_task_has_had_a_point_on_any_member() {
+    let mut members = cluster(2).await;
+    let all_say = async |members: &[Daemon], expect: Option<&str>| {
+        for member in members {
+            until(&format!("the reason to be idle is {expect:?}"), async || {
+                same(&member.get("/problems").await["idle"]["text"].as_str(), &expect)
+            })
+            .await;
+        }
+    };
+    all_say(&members, Some("no task is enabled, so nothing is watched")).await;
+    members[0].shows("/ui/alerts", "no task is enabled").await;
+
+    members[0].define("cpu", ALERT).await;
+    all_say(&members, Some("no task has had a point or a query result since it started")).await;
+    members[0].shows("/ui/alerts", "no task has had a point").await;
+
+    members[0].write("cpu,host=a value=1").await;
+    all_say(&members, None).await;
+
+    members[1].restart().await;
+    all_say(&members, None).await;
+}

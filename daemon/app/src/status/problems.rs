@@ -8,6 +8,7 @@ pub(super) mod alerts;
 mod clocks;
 mod cpu;
 mod heartbeat;
+mod idle;
 mod kinds;
 mod losses;
 mod memory;
@@ -22,6 +23,7 @@ use std::time::Duration;
 
 use clocks::{Comparison, Zone};
 use host::system::clock;
+pub use idle::Idle;
 pub use kinds::{CONFIRM, RECEIVER, SECTION, TASK_FAILS, UNCONFIRMED};
 use kinds::{KINDS, Symptom};
 use model::{MemberId, Str, Time};
@@ -89,6 +91,9 @@ struct Report {
     delivered: BTreeMap<String, Time>,
     /// The enabled tasks that this member has not run for [`HALTED_AFTER`].
     halted: Vec<Str>,
+    /// True if one of this member's running tasks has had data.
+    #[serde(default)]
+    has_data: bool,
 }
 
 /// The problems of all members, as far as this one knows.
@@ -109,6 +114,8 @@ struct ProblemList {
     delivered: BTreeMap<String, Time>,
     /// The enabled tasks that are stopped or quiet on this member, and since when.
     halted: BTreeMap<Str, Time>,
+    /// See [`Report::has_data`].
+    has_data: bool,
     others: BTreeMap<MemberId, Report>,
     /// The time of another member's last delivery for each handler that failed here.
     delivered_by_others: BTreeMap<String, Time>,
@@ -136,6 +143,12 @@ impl Problems {
     /// The problems of all members, with equal ones merged.
     pub fn all(&self) -> Vec<ClusterProblem> {
         self.lock().all()
+    }
+
+    /// The reason why the cluster watches nothing, if that is so.
+    pub fn idle(&self, app: &App) -> Option<Idle> {
+        let has_tasks = app.tasks.enabled().next().is_some();
+        self.lock().idle(has_tasks)
     }
 
     /// All problems of this member, the worst first.
@@ -225,7 +238,7 @@ impl ProblemList {
             .iter()
             .filter(|(_, since)| self.now.since(**since).to_std() >= HALTED_AFTER);
         let halted = halted.map(|(task, _)| task.clone()).take(MAX_HALTED).collect();
-        Report { problems, delivered: self.delivered.clone(), halted }
+        Report { problems, delivered: self.delivered.clone(), halted, has_data: self.has_data }
     }
 
     fn set_halted(&mut self, tasks: impl Iterator<Item = Str>) {
@@ -268,6 +281,16 @@ impl ProblemList {
             }
         }
         all.into_values().collect()
+    }
+
+    fn idle(&self, has_tasks: bool) -> Option<Idle> {
+        // A member that has just restarted has no reports yet, and the others may well have data.
+        let may_have_data = |id| self.others.get(id).is_none_or(|report| report.has_data);
+        let mut others = self.members.keys().filter(|id| self.me != Some(**id));
+        if self.has_data || others.any(may_have_data) {
+            return None;
+        }
+        Some(if has_tasks { Idle::NoData } else { Idle::NoTasks })
     }
 
     fn receive(&mut self, from: MemberId, report: Report) {

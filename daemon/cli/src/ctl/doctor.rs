@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use client::cluster::{Cluster, Member, MemberCheck, PortCheck, Status};
-use client::problem::Problem;
+use client::problem::{Idle, Problem, ProblemList};
 use jiff::{SignedDuration, Timestamp};
 use serde::Serialize;
 use serde_json::json;
@@ -58,7 +58,7 @@ impl Finding {
 async fn run(call: Call) -> CommandResult {
     let client = call.client()?;
     let cluster = client.cluster().await?;
-    let mut problems = client.problems().await?;
+    let ProblemList { mut problems, idle } = client.problem_list().await?;
     let are_clocks_reported = problems.iter().any(|problem| problem.kind == "clock");
     let mut checked = Vec::new();
     let mut unchecked = Vec::new();
@@ -103,13 +103,17 @@ async fn run(call: Call) -> CommandResult {
     }
     let responded = checked.len();
     let members = cluster.members.len();
-    let data = json!({"members": members, "responded": responded, "findings": findings});
+    let data =
+        json!({"members": members, "responded": responded, "findings": findings, "idle": idle});
     let output = call.show(&data, || {
         let list = findings
             .iter()
             .map(|finding| format!("\n✗ {}\n  → {}\n", finding.text, finding.remedy));
-        let list =
-            if findings.is_empty() { "nothing is wrong\n".to_owned() } else { list.collect() };
+        let list = match &idle {
+            _ if !findings.is_empty() => list.collect(),
+            Some(Idle { text, remedy }) => format!("\n! {text}\n  → {remedy}\n"),
+            None => "nothing is wrong\n".to_owned(),
+        };
         let scope = "known problems, names, ports, clocks, keys";
         format!("{responded} of {members} members responded; checked: {scope}\n{list}")
     });

@@ -371,8 +371,6 @@ fn a_key_file_is_private_and_never_replaced() {
     assert_eq!(generate().len(), 45);
 }
 
-const NO_PROBLEMS: &str = r#"{"problems":[]}"#;
-
 fn check_json() -> String {
     let port = |service: &str, status: &str, problem: &str| {
         format!(
@@ -424,24 +422,39 @@ fn the_doctor_names_what_is_wrong_and_what_to_do() {
 
 #[test]
 fn the_doctor_finds_nothing_on_a_healthy_standalone_member() {
-    let fake = FakeMember::start(|request| {
-        if request.line == "GET /kapacitor/v1/cluster" {
-            let mut alone = cluster(["kapacitor-1", "kapacitor-2"]);
-            alone.members.truncate(1);
-            return (200, "", serde_json::to_string(&alone).expect("JSON"));
-        }
-        if request.line == "GET /kapacitor/v1/problems" {
-            return (200, "", NO_PROBLEMS.to_owned());
-        }
-        let time = jiff::Timestamp::now();
-        (200, "", format!(r#"{{"member-id":"{FIRST}","time":"{time}","keys":1}}"#))
-    });
+    let fake = FakeMember::start(|request| standalone(&request.line, r#"{"problems":[]}"#));
     let outcome = fake.run(&KAPACITORCTL, &["doctor"]);
     assert_eq!((outcome.code, &*outcome.err), (0, ""), "{}", outcome.out);
     assert!(outcome.out.contains("nothing is wrong"), "{}", outcome.out);
     let json = fake.run(&KAPACITORCTL, &["doctor", "-o", "json"]).out;
     let json: serde_json::Value = serde_json::from_str(&json).expect("JSON");
-    assert_eq!(json, serde_json::json!({"members": 1, "responded": 1, "findings": []}));
+    assert_eq!(
+        json,
+        serde_json::json!({"members": 1, "responded": 1, "findings": [], "idle": null})
+    );
+}
+
+#[test]
+fn the_doctor_does_not_say_that_nothing_is_wrong_with_an_idle_cluster() {
+    const IDLE: &str = r#"{"problems":[],"idle":{"text":"no data","remedy":"send some"}}"#;
+    let fake = FakeMember::start(|request| standalone(&request.line, IDLE));
+    let outcome = fake.run(&KAPACITORCTL, &["doctor"]);
+    assert_eq!((outcome.code, &*outcome.err), (0, ""), "{}", outcome.out);
+    assert!(outcome.out.ends_with("keys\n\n! no data\n  → send some\n"), "{}", outcome.out);
+}
+
+/// The response of a standalone member that passes the health check.
+fn standalone(request_line: &str, problems: &str) -> (u16, &'static str, String) {
+    if request_line == "GET /kapacitor/v1/cluster" {
+        let mut alone = cluster(["kapacitor-1", "kapacitor-2"]);
+        alone.members.truncate(1);
+        return (200, "", serde_json::to_string(&alone).expect("JSON"));
+    }
+    if request_line == "GET /kapacitor/v1/problems" {
+        return (200, "", problems.to_owned());
+    }
+    let time = jiff::Timestamp::now();
+    (200, "", format!(r#"{{"member-id":"{FIRST}","time":"{time}","keys":1}}"#))
 }
 
 #[test]

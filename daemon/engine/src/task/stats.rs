@@ -109,6 +109,12 @@ impl Task {
         }
         TaskStats { throughput: self.throughput.rate(now), nodes, edges }
     }
+
+    /// True if the task has had a point, or a query result with data, since it started.
+    pub fn has_had_data(&self) -> bool {
+        let has_results = |slot: &Slot| slot.node.is_source() && slot.info.emitted > 0;
+        self.points > 0 || self.graph.slots.iter().any(has_results)
+    }
 }
 
 #[cfg(test)]

@@ -2378,6 +2378,13 @@ components:
       required: [problems]
       properties:
         problems: {type: array, items: {$ref: '#/components/schemas/Problem'}}
+        idle:
+          type: object
+          description: Present if no task is enabled, or none has had data since it started.
+          required: [text, remedy]
+          properties:
+            text: {type: string}
+            remedy: {type: string}
 
     LogLevel:
       type: object

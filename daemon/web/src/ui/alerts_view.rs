@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use alert::Level;
 use app::status::alerts::{AlertSnapshot, ListedAlert, Selection};
-use app::status::problems::{ClusterProblem, Problems};
+use app::status::problems::{ClusterProblem, Idle, Problems};
 use axum::Extension;
 use client::alerts::AlertState;
 use host::access::auth::permissions::Caller;
@@ -48,7 +48,8 @@ pub(super) async fn show(
         snapshot.ask_tasks(&app, &selector).await;
     }
     let token = form::token_field(&app, &caller).await?;
-    let render = || render(&snapshot, &problems.all(), &filter, &selection, &params, &token);
+    let idle = problems.idle(&app);
+    let render = || render(&snapshot, &problems.all(), idle, &filter, &selection, &params, &token);
     let (title, content) = tokio::task::block_in_place(render);
     layout::page(&app, Tab::Alerts, &title, content).await
 }
@@ -57,6 +58,7 @@ pub(super) async fn show(
 fn render(
     snapshot: &AlertSnapshot,
     problems: &[ClusterProblem],
+    idle: Option<Idle>,
     filter: &AlertFilter,
     selection: &Selection,
     params: &Params,
@@ -74,15 +76,18 @@ fn render(
     let best = Grouping::best(&shown, &tags);
     let groups = best.apply_unless_chosen(&filter.group, &shown);
     let from = first_row(params, groups.len());
-    let title = headline(&firing, problems.len());
+    let idle = idle.filter(|_| firing.is_empty());
+    let title = headline(&firing, problems.len(), idle);
     let tone = match firing.first() {
         Some(worst) => level_word(worst.alert.level),
-        None if problems.is_empty() => "ok",
-        None => "warning",
+        None if !problems.is_empty() => "warning",
+        None if idle.is_some() => "info",
+        None => "ok",
     };
     let content = html! {
         div #headline .(tone) role="status" {
             h1 { (title) }
+            @if let Some(idle) = idle { p .sentence { (idle.text()) "; " (idle.remedy()) "." } }
             p { (explanation(&firing, silenced)) " " a #past href="incidents" { "Past incidents" } }
         }
         @if !problems.is_empty() { (problem_list(problems, now)) }
@@ -106,7 +111,7 @@ fn render(
 }
 
 /// `300 critical, 2 warnings`
-fn headline(firing: &[ListedAlert<'_>], problems: usize) -> String {
+fn headline(firing: &[ListedAlert<'_>], problems: usize, idle: Option<Idle>) -> String {
     let parts = Level::ALL.into_iter().rev().filter_map(|level| {
         match (firing.iter().filter(|listed| listed.alert.level == level).count(), level) {
             (0, _) => None,
@@ -116,7 +121,11 @@ fn headline(firing: &[ListedAlert<'_>], problems: usize) -> String {
     });
     match (parts.collect::<Vec<_>>().join(", "), problems) {
         (levels, _) if !levels.is_empty() => levels,
-        (_, 0) => "All clear".to_owned(),
+        (_, 0) => match idle {
+            Some(Idle::NoTasks) => "No enabled tasks".to_owned(),
+            Some(Idle::NoData) => "Waiting for data".to_owned(),
+            None => "All clear".to_owned(),
+        },
         (_, problems) => format!("No alerts, but {}", count(problems, "problem")),
     }
 }

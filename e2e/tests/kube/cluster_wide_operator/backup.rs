@@ -123,6 +123,7 @@ fn the_tools_in_a_pod_need_no_login() {
     );
     cluster.wait_ready();
     assert!(succeed(&mut piped(&cluster, "backup")).starts_with("redb"));
-    let said = until("nothing is wrong", || cluster.exec(0, &["kapacitorctl", "doctor"]));
+    let said =
+        until("the doctor finds no problem", || cluster.exec(0, &["kapacitorctl", "doctor"]));
     assert!(said.starts_with("2 of 2 members responded"), "{said}");
 }

@@ -93,6 +93,8 @@ pub(super) struct Audit {
 /// Facts from the workers.
 #[derive(Default)]
 struct TaskFacts {
+    /// True if any task has had data.
+    has_data: bool,
     /// The tasks that are starting, behind or catching up.
     quiet: Vec<Str>,
     failing: Vec<(Str, engine::Failure)>,
@@ -294,6 +296,7 @@ impl Observer {
         let mut member = self.app.member.look(facts).await?;
         let now = clock::now();
         let TaskFacts {
+            has_data,
             quiet,
             failing: failing_tasks,
             lagging: lagging_tasks,
@@ -310,6 +313,7 @@ impl Observer {
         {
             let mut list = self.problems.lock();
             list.set_members(self.app.member_id, up, &all);
+            list.has_data = has_data;
             list.delivered = std::mem::take(&mut member.delivered);
             member.failing_handlers.retain(|name, failure| list.still_fails(name, failure.at, now));
         }
@@ -368,7 +372,7 @@ impl Observer {
                 && ready.is_none();
             let symptoms = (!is_well)
                 .then(|| Box::new(TaskSymptoms { failure, cause, dropped, mistimed, gap, ready }));
-            (running.replica.is_quiet(), symptoms)
+            (running.task().has_had_data(), running.replica.is_quiet(), symptoms)
         };
         let seen = tasks.look_at(&tasks.running(), look).await;
         let is_tasks_fault = |failure: &engine::Failure| {
@@ -378,7 +382,8 @@ impl Observer {
             is_certain && !(is_query && tasks.influxdbs().outage(failure.at).is_some())
         };
         let mut facts = TaskFacts::default();
-        for (id, (is_quiet, symptoms)) in seen {
+        for (id, (has_data, is_quiet, symptoms)) in seen {
+            facts.has_data |= has_data;
             if is_quiet {
                 facts.quiet.push(id.clone());
             }

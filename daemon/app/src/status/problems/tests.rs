@@ -165,3 +165,22 @@ fn each_kind_is_documented() {
         assert!(page.contains(&format!("\n| `{kind}` |")), "docs/troubleshooting.md lacks {kind}");
     }
 }
+
+#[test]
+fn a_cluster_is_idle_only_if_no_member_has_had_data() {
+    // `there` is what the other member has reported, if anything.
+    for (has_tasks, here, there, expect) in [
+        (false, false, Some(false), Some(Idle::NoTasks)),
+        (true, false, Some(false), Some(Idle::NoData)),
+        (true, true, Some(false), None),
+        (true, false, Some(true), None),
+        (true, false, None, None),
+    ] {
+        let mut list = ProblemList { has_data: here, ..ProblemList::default() };
+        list.set_members(id(1), up(&[1, 2]), &[id(1), id(2)]);
+        if let Some(has_data) = there {
+            list.receive(id(2), Report { has_data, ..Report::default() });
+        }
+        assert_eq!(list.idle(has_tasks), expect, "{has_tasks} {here} {there:?}");
+    }
+}
