@@ -1,7 +1,12 @@
-//! Storage sizes as Kubernetes writes them: `8Gi`, `1.5G`, `1e9`.
+//! Quantities as Kubernetes writes them: `8Gi`, `1.5G`, `1e9`, `50m`.
 
 /// Parses a size into bytes, so that `1Gi` equals `1024Mi`. Returns `None` if the text is invalid.
 pub fn bytes(text: &str) -> Option<u64> {
+    Some(value(text)?.round() as u64)
+}
+
+/// Parses a quantity into bytes or cores. Returns `None` if the text is invalid.
+pub fn value(text: &str) -> Option<f64> {
     let number = text.trim_end_matches(char::is_alphabetic);
     let power = |prefixes: &str, prefix: &str| Some(prefixes.find(prefix)? as i32 + 1);
     let factor = match &text[number.len()..] {
@@ -11,7 +16,7 @@ pub fn bytes(text: &str) -> Option<u64> {
         suffix if suffix.len() == 2 => 1024_f64.powi(power("KMGTPE", suffix.strip_suffix('i')?)?),
         _ => return None,
     };
-    Some((number.parse::<f64>().ok()? * factor).round() as u64)
+    Some(number.parse::<f64>().ok()? * factor)
 }
 
 #[cfg(test)]

@@ -1,12 +1,14 @@
 //! The pod of a member. Without `spec.podTemplate` it passes Pod Security `restricted`.
 
-use k8s_openapi::api::core::v1::PodTemplateSpec;
+use k8s_openapi::api::core::v1::{PodTemplateSpec, ResourceRequirements};
+use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 use serde_json::{Value, json};
 
 use super::super::desired::Desired;
 use super::{environment, mounts, overlay, pod_security};
 use crate::crd::{PodTemplate, PullPolicy};
 use crate::name::{GOSSIP_PORT, HTTP_PORT, RPC_PORT};
+use crate::quantity;
 
 /// Name of the member's container.
 pub(in super::super) const CONTAINER: &str = "kapacitord";
@@ -14,6 +16,8 @@ pub(in super::super) const CONTAINER: &str = "kapacitord";
 const USER: i64 = 65532;
 /// Time from SIGTERM to SIGKILL. The daemon drains within its `[http] shutdown-timeout`.
 const GRACE_SECONDS: i64 = 60;
+/// What a member requests unless `spec.resources` says otherwise.
+const DEFAULT_REQUESTS: [(&str, &str); 2] = [("cpu", "50m"), ("memory", "64Mi")];
 
 /// Metadata and spec of the pods. `content` is the hash of the configuration: another one rolls the
 /// pods.
@@ -128,7 +132,7 @@ fn container(desired: &Desired) -> Value {
         "readinessProbe": {
             "httpGet": probe("ready"), "periodSeconds": 2, "timeoutSeconds": 2, "failureThreshold": 2,
         },
-        "resources": desired.spec.resources,
+        "resources": with_default_requests(desired.spec.resources.clone()),
         "securityContext": {
             "allowPrivilegeEscalation": false,
             "readOnlyRootFilesystem": true,
@@ -140,4 +144,17 @@ fn container(desired: &Desired) -> Value {
         container["envFrom"] = json!(desired.spec.env_from);
     }
     container
+}
+
+/// Adds each default request that is missing. Kubernetes refuses a request above its limit, so a
+/// lower limit stays alone, and Kubernetes takes it as the request.
+fn with_default_requests(mut resources: ResourceRequirements) -> ResourceRequirements {
+    for (name, default) in DEFAULT_REQUESTS {
+        let limit = resources.limits.as_ref().and_then(|limits| limits.get(name));
+        if limit.is_none_or(|limit| quantity::value(&limit.0) >= quantity::value(default)) {
+            let requests = resources.requests.get_or_insert_default();
+            requests.entry(name.to_owned()).or_insert_with(|| Quantity(default.to_owned()));
+        }
+    }
+    resources
 }

@@ -92,3 +92,23 @@ fn openshift_chooses_the_user_and_the_groups() {
         assert_eq!(context["runAsNonRoot"], true);
     }
 }
+
+#[test]
+fn default_requests_stay_unless_they_are_set_or_above_the_limit() {
+    for (resources, requests) in [
+        ("{}", "{cpu: 50m, memory: 64Mi}"),
+        ("{limits: {memory: 256Mi}}", "{cpu: 50m, memory: 64Mi}"),
+        ("{limits: {cpu: '0.1', memory: 64Mi}}", "{cpu: 50m, memory: 64Mi}"),
+        ("{requests: {memory: 1Gi}}", "{cpu: 50m, memory: 1Gi}"),
+        ("{requests: {cpu: '0'}}", "{cpu: '0', memory: 64Mi}"),
+        ("{limits: {memory: 64M}}", "{cpu: 50m}"),
+        ("{limits: {cpu: 20m}}", "{memory: 64Mi}"),
+    ] {
+        let mut desired = desired();
+        desired.spec.resources = serde_yaml::from_str(resources).expect("resources");
+        let mut expect: Value = serde_yaml::from_str(resources).expect("YAML");
+        expect["requests"] = serde_yaml::from_str(requests).expect("YAML");
+        let template = pod::template(&desired, "");
+        assert_eq!(template["spec"]["containers"][0]["resources"], expect, "{resources}");
+    }
+}
