@@ -20,6 +20,9 @@ const SUBSCRIPTION: &str = "kapacitor-";
 pub const FINALIZER: &str = "kapacitor.dev/cleanup";
 /// Annotation of a pod, set by users: `true` replaces its member by a new one with a new volume.
 pub const REPLACE: &str = "kapacitor.dev/replace";
+/// Annotation of a volume claim: `storageClassName` of the resource when the claim was created. The
+/// claim's own field does not tell that, since Kubernetes fills in the default class.
+pub const STORAGE_CLASS: &str = "kapacitor.dev/storage-class";
 /// Annotation of the resource, set by users: `true` does not wait until subscriptions are dropped.
 pub const SKIP_CLEANUP: &str = "kapacitor.dev/skip-subscription-cleanup";
 /// Annotation of the resource, set by users: `true` removes a member even if some tasks run only

@@ -93,7 +93,7 @@ impl Reconciler<'_> {
             if live.metadata.deletion_timestamp.is_some() {
                 return recreating;
             }
-            if volumes::template_size(live) != volumes::template_size(set) {
+            if !volumes::have_same_template(live, set) {
                 // Claim templates are immutable. The pods keep running, and the next StatefulSet
                 // adopts them.
                 let params = DeleteParams::orphan().preconditions(same_uid(live.uid()));

@@ -1,4 +1,5 @@
-//! Volume claims: deletes those of removed members, and expands those that are too small.
+//! Volume claims: deletes those of removed members, expands those that are too small, and replaces
+//! those that wait for a volume of the wrong class.
 //!
 //! The StatefulSet's `whenScaled: Delete` is not used, since stopping the cluster would then delete
 //! all volumes.
@@ -6,17 +7,17 @@
 use std::ops::Range;
 
 use k8s_openapi::api::apps::v1::StatefulSet;
-use k8s_openapi::api::core::v1::PersistentVolumeClaim;
+use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod};
 use kube::ResourceExt as _;
-use kube::api::ListParams;
+use kube::api::{DeleteParams, ListParams, Preconditions};
 use serde_json::json;
 
 use super::Reconciler;
 use super::objects::name_taken;
 use super::snapshot::Snapshot;
 use crate::crd::ClaimPolicy;
-use crate::quantity;
 use crate::reason::{Outcome, Reason, failed_to};
+use crate::{name, quantity};
 
 impl Reconciler<'_> {
     /// Runs only when exactly the desired members are in sync, so claims with higher ordinals are
@@ -62,6 +63,31 @@ impl Reconciler<'_> {
         }
     }
 
+    /// Deletes claims that wait for a volume of a former class, and their pods. The StatefulSet
+    /// must be up to date: it creates both again.
+    pub(super) async fn replace_waiting_claims(&self, snapshot: &Snapshot) -> Result<(), Outcome> {
+        let class = self.cluster.spec.storage.storage_class_name.as_deref();
+        let api = self.context.api::<PersistentVolumeClaim>(&self.names.namespace);
+        let unscheduled = snapshot.pods.iter().filter(|(_, pod)| pod.node.is_empty());
+        let mut result = Ok(());
+        for (ordinal, pod) in unscheduled {
+            let name = self.names.claim(*ordinal);
+            let claim = self.read::<PersistentVolumeClaim>(&name).await?;
+            let Some(claim) = claim.filter(|claim| waits_for_other_class(claim, class)) else {
+                continue;
+            };
+            // The deletion fails if the claim has been bound since it was read.
+            let unchanged =
+                Preconditions { uid: claim.uid(), resource_version: claim.resource_version() };
+            let deleted =
+                api.delete(&name, &DeleteParams::default().preconditions(unchanged)).await;
+            deleted.map_err(failed_to(format!("delete volume claim {name}")))?;
+            self.delete::<Pod>(&self.names.pod(*ordinal), pod.uid.clone()).await?;
+            result = Err(Reason::Updating.because("recreating volume claims with the new class"));
+        }
+        result
+    }
+
     /// Refuses new pods that would mount the claim of another application.
     pub(super) async fn check_claim_names(&self, ordinals: Range<i32>) -> Result<(), Outcome> {
         let api = self.context.api::<PersistentVolumeClaim>(&self.names.namespace);
@@ -81,9 +107,37 @@ impl Reconciler<'_> {
     }
 }
 
-/// Bytes that a StatefulSet requests for new pods.
-pub(super) fn template_size(set: &StatefulSet) -> Option<u64> {
-    requested(set.spec.as_ref()?.volume_claim_templates.as_ref()?.first()?)
+/// True if both StatefulSets request the same size and class for new pods.
+pub(super) fn have_same_template(a: &StatefulSet, b: &StatefulSet) -> bool {
+    let [a, b] = [a, b].map(|set| {
+        let claim = set.spec.as_ref()?.volume_claim_templates.as_ref()?.first()?;
+        Some((requested(claim), class_of(claim), specified_class(claim)))
+    });
+    a == b
+}
+
+/// True if a claim has never had a volume, refers to no data, and was made for another class than
+/// `class`. `None` is the default class.
+fn waits_for_other_class(claim: &PersistentVolumeClaim, class: Option<&str>) -> bool {
+    let phase = claim.status.as_ref().and_then(|status| status.phase.as_deref());
+    // A claim keeps the name of its volume for ever, even if the volume is lost.
+    let is_empty = claim.spec.as_ref().is_some_and(|spec| {
+        spec.volume_name.as_deref().is_none_or(str::is_empty)
+            && spec.data_source.is_none()
+            && spec.data_source_ref.is_none()
+            && spec.selector.is_none()
+    });
+    let fits = specified_class(claim) == class || class.is_some() && class_of(claim) == class;
+    phase == Some("Pending") && is_empty && !fits
+}
+
+fn class_of(claim: &PersistentVolumeClaim) -> Option<&str> {
+    claim.spec.as_ref()?.storage_class_name.as_deref()
+}
+
+/// See [`name::STORAGE_CLASS`].
+fn specified_class(claim: &PersistentVolumeClaim) -> Option<&str> {
+    claim.annotations().get(name::STORAGE_CLASS).map(String::as_str)
 }
 
 fn requested(claim: &PersistentVolumeClaim) -> Option<u64> {
@@ -94,4 +148,42 @@ fn requested(claim: &PersistentVolumeClaim) -> Option<u64> {
 /// Bytes of the volume; `None` until the claim is bound.
 fn capacity(claim: &PersistentVolumeClaim) -> Option<u64> {
     quantity::bytes(&claim.status.as_ref()?.capacity.as_ref()?.get("storage")?.0)
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::Value;
+
+    use super::*;
+
+    #[test]
+    fn only_a_claim_that_never_had_data_is_replaced_for_its_class() {
+        let typo = "{storageClassName: fsat}";
+        let standard = "{storageClassName: standard}";
+        let bound = "{storageClassName: fsat, volumeName: pv}";
+        let restored = "{storageClassName: fsat, dataSource: {kind: VolumeSnapshot, name: a}}";
+        for (specified, spec, phase, class, expect) in [
+            (Some("fsat"), typo, "Pending", Some("fast"), true),
+            (Some("fsat"), typo, "Pending", None, true),
+            (Some("fsat"), typo, "Pending", Some("fsat"), false),
+            (None, "{}", "Pending", Some("fast"), true),
+            (None, standard, "Pending", None, false),
+            (None, standard, "Pending", Some("standard"), false),
+            (Some("fsat"), bound, "Pending", Some("fast"), false),
+            (Some("fsat"), bound, "Bound", Some("fast"), false),
+            (Some("fsat"), bound, "Lost", Some("fast"), false),
+            (Some("fsat"), restored, "Pending", Some("fast"), false),
+        ] {
+            let claim = json!({
+                "metadata": {"annotations": specified.map(|class| json!({name::STORAGE_CLASS: class}))},
+                "spec": serde_yaml::from_str::<Value>(spec).expect("YAML"),
+                "status": {"phase": phase},
+            });
+            let got = waits_for_other_class(
+                &serde_json::from_value(claim.clone()).expect("a claim"),
+                class,
+            );
+            assert_eq!(got, expect, "{claim} for {class:?}");
+        }
+    }
 }

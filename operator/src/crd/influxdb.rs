@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 use super::cleanup::Cleanup;
 use super::duration::Duration;
 use super::object_refs::SecretRef;
+use super::pattern;
 use super::tls::Tls;
 
 /// One InfluxDB. Each member subscribes for itself, so that each receives every point.
@@ -18,13 +19,13 @@ use super::tls::Tls;
 #[serde(rename_all = "camelCase")]
 pub struct Influxdb {
     /// Name used in scripts.
-    #[schemars(length(max = 100), regex(pattern = r"^[-._a-zA-Z0-9]+$"))]
+    #[schemars(length(max = 100), regex(pattern = pattern::KEY))]
     pub name: String,
     /// URLs; the next is used when one fails. Each starts with http:// or https://. Do not include
     /// a user or password.
     #[schemars(
         length(min = 1, max = 16),
-        inner(length(max = 500), regex(pattern = r"^https?://[!#-\[\]-~]+$"))
+        inner(length(max = 500), regex(pattern = pattern::INFLUXDB_URL))
     )]
     pub urls: Vec<String>,
     /// Makes this the InfluxDB of scripts that do not name one. Not needed if there is only one.

@@ -6,6 +6,7 @@ use k8s_openapi::api::networking::v1::NetworkPolicyPeer;
 use kube::KubeSchema;
 use serde::{Deserialize, Serialize};
 
+use super::pattern;
 use crate::name::HTTP_PORT;
 
 /// For InfluxDBs outside of the Kubernetes cluster.
@@ -16,12 +17,7 @@ pub struct External {
     /// as `kap-{ordinal}.example.com:{port}`. {ordinal} is the number of the pod, {name} its name,
     /// and {port} 9092. It must differ between members.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schemars(
-        length(max = 253),
-        regex(
-            pattern = r"^([-a-zA-Z0-9._]|\{ordinal\}|\{name\})+(:(\{port\}|[0-9]*(\{ordinal\})?[0-9]*))?$"
-        )
-    )]
+    #[schemars(length(max = 253), regex(pattern = pattern::ADDRESS_TEMPLATE))]
     #[x_kube(
         validation = Rule::new("self.contains('{ordinal}') || self.contains('{name}')")
             .message("external.addressTemplate must differ between members: use {ordinal} or {name}")

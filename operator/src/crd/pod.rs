@@ -11,6 +11,7 @@ use serde_json::Value;
 
 use super::bounded_json;
 use super::object_refs::ConfigMapRef;
+use super::pattern;
 
 /// The image of the members.
 #[derive(KubeSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -22,15 +23,15 @@ use super::object_refs::ConfigMapRef;
 pub struct Image {
     /// Registry and name, without tag.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schemars(length(max = 255), regex(pattern = r"^[a-z0-9][-a-zA-Z0-9._/:]*$"))]
+    #[schemars(length(max = 255), regex(pattern = pattern::REPOSITORY))]
     pub repository: Option<String>,
     /// Tag; by default the operator's version.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schemars(regex(pattern = r"^[a-zA-Z0-9_][-a-zA-Z0-9._]{0,127}$"))]
+    #[schemars(length(max = 128), regex(pattern = pattern::TAG))]
     pub tag: Option<String>,
     /// Digest, in place of a tag: sha256: and 64 hexadecimal digits.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schemars(regex(pattern = r"^sha256:[0-9a-f]{64}$"))]
+    #[schemars(length(max = 100), regex(pattern = pattern::DIGEST))]
     pub digest: Option<String>,
     /// When to pull: Always, IfNotPresent or Never.
     #[serde(default)]
@@ -89,22 +90,16 @@ impl LoadKind {
 /// The volume of a member: identity, definitions, pending events.
 #[derive(KubeSchema, Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-#[x_kube(
-    validation = Rule::new("has(self.storageClassName) == has(oldSelf.storageClassName) && (!has(self.storageClassName) || self.storageClassName == oldSelf.storageClassName)")
-        .message("storage.storageClassName is immutable")
-)]
 pub struct Storage {
     /// Size of each member's volume. Volumes grow if the storage class has allowVolumeExpansion.
     /// They never shrink, so a smaller size applies only to new ones.
     #[serde(default = "eight_gibibytes")]
-    #[schemars(
-        length(max = 20),
-        regex(pattern = r"^[1-9][0-9]*(\.[0-9]+)?(Ki|Mi|Gi|Ti|Pi|k|M|G|T|P)?$")
-    )]
+    #[schemars(length(max = 20), regex(pattern = pattern::SIZE))]
     pub size: String,
-    /// Storage class; by default the cluster's.
+    /// Storage class; by default the cluster's. A change applies to new members, and to those that
+    /// still wait for their first volume. Existing volumes keep their class.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schemars(length(min = 1, max = 253), regex(pattern = r"^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$"))]
+    #[schemars(length(min = 1, max = 253), regex(pattern = pattern::NAME))]
     pub storage_class_name: Option<String>,
     /// Policy for the volume of a member that is removed because `replicas` is lowered: Delete or
     /// Retain. Stopping (`replicas: 0`) removes no member.

@@ -122,10 +122,11 @@ fn with_limits(type_name: String, schema: &Value) -> String {
     std::iter::once(type_name).chain(limits).collect::<Vec<_>>().join(", ")
 }
 
-/// A list item for each validation rule in a schema and below it.
+/// A list item for each validation rule in a schema and below it, apart from mere patterns.
 fn refusals(path: &str, schema: &Value) -> Vec<String> {
     let place = if path.is_empty() { String::new() } else { format!("`{}`: ", &path[1..]) };
-    let rules = list(&schema["x-kubernetes-validations"]);
+    let rules = list(&schema["x-kubernetes-validations"])
+        .filter(|rule| !text(&rule["rule"]).starts_with(super::pattern::RULE_START));
     let mut all: Vec<String> =
         rules.map(|rule| format!("- {place}{}", text(&rule["message"]))).collect();
     for (name, field) in schema["properties"].as_object().into_iter().flatten() {

@@ -5,6 +5,8 @@
 use kube::KubeSchema;
 use serde::{Deserialize, Serialize};
 
+use super::pattern;
+
 /// TLS of the members.
 #[derive(KubeSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -27,11 +29,11 @@ pub struct Tls {
 #[serde(rename_all = "camelCase")]
 pub struct TlsSecrets {
     /// Secret of type kubernetes.io/tls: `tls.crt` and `tls.key`.
-    #[schemars(length(min = 1, max = 253), regex(pattern = r"^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$"))]
+    #[schemars(length(min = 1, max = 253), regex(pattern = pattern::NAME))]
     pub secret_name: String,
     /// Secret whose key `ca.crt` is the authority that signed it. By default the same Secret.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schemars(length(min = 1, max = 253), regex(pattern = r"^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$"))]
+    #[schemars(length(min = 1, max = 253), regex(pattern = pattern::NAME))]
     pub ca_secret_name: Option<String>,
 }
 
@@ -48,15 +50,15 @@ pub struct CertManager {
 #[derive(KubeSchema, Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct IssuerRef {
     /// Its name.
-    #[schemars(length(min = 1, max = 253), regex(pattern = r"^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$"))]
+    #[schemars(length(min = 1, max = 253), regex(pattern = pattern::NAME))]
     pub name: String,
     /// `Issuer` (in the same namespace), `ClusterIssuer`, or the kind of an external issuer.
     #[serde(default = "issuer")]
-    #[schemars(length(min = 1, max = 63), regex(pattern = r"^[A-Za-z0-9]+$"))]
+    #[schemars(length(min = 1, max = 63), regex(pattern = pattern::KIND))]
     pub kind: String,
     /// Its API group.
     #[serde(default = "cert_manager")]
-    #[schemars(length(min = 1, max = 253), regex(pattern = r"^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$"))]
+    #[schemars(length(min = 1, max = 253), regex(pattern = pattern::NAME))]
     pub group: String,
 }
 

@@ -1,16 +1,20 @@
 //! The rules of validation, each with what it accepts and what it refuses: bounds and patterns of
 //! the schema first, then CEL, as the API server checks them.
 
+use std::sync::LazyLock;
+
 use kube_cel::Validator;
 use regex::Regex;
 use serde_json::{Value, json};
 
 use super::*;
 
+/// The definition of KapacitorCluster, as it is shipped.
+static CRD: LazyLock<Value> = LazyLock::new(|| serde_yaml::from_str(&files()[0].1).expect("YAML"));
+
 /// The first reason to refuse a resource with this name and spec; `old` is what it replaces.
 pub(super) fn refusal(name: &str, spec: &Value, old: Option<&Value>) -> Option<String> {
-    let crd = serde_json::to_value(KapacitorCluster::crd()).expect("JSON");
-    let schema = &crd["spec"]["versions"][0]["schema"]["openAPIV3Schema"];
+    let schema = &CRD["spec"]["versions"][0]["schema"]["openAPIV3Schema"];
     if let Some(why) = breach(&schema["properties"]["spec"], spec, "spec") {
         return Some(why);
     }
@@ -109,7 +113,7 @@ fn rule_2_durations_are_those_of_the_daemon() {
         check(json!({"alert": {"delayPerMember": text}}), None);
     }
     for text in ["", "5", "s", "-5s", "1d", "5 s", "1w"] {
-        check(json!({"alert": {"delayPerMember": text}}), Some("pattern"));
+        check(json!({"alert": {"delayPerMember": text}}), Some("such as 30s"));
     }
     for text in ["0s", "99ms", "61m"] {
         check(json!({"alert": {"delayPerMember": text}}), Some("from 100ms to 1h"));
@@ -125,18 +129,17 @@ fn rule_2_durations_are_those_of_the_daemon() {
 }
 
 #[test]
-fn rule_3_volumes_keep_their_class() {
+fn rule_3_volumes_have_a_size_and_a_class_that_may_change() {
     let size = |size: &str| json!({"storage": {"size": size}});
     change(size("8Gi"), size("9Gi"), None);
     // A rollback asks for the old size again.
     change(size("9Gi"), size("8Gi"), None);
     let class = |class: &str| json!({"storage": {"storageClassName": class}});
-    change(class("fast"), class("fast"), None);
-    change(class("fast"), class("slow"), Some("storageClassName is immutable"));
-    change(json!({}), class("slow"), Some("storageClassName is immutable"));
-    change(class("fast"), json!({}), Some("storageClassName is immutable"));
-    check(size("0"), Some("pattern"));
-    check(size("big"), Some("pattern"));
+    change(class("fsat"), class("fast"), None);
+    change(class("fsat"), json!({}), None);
+    check(size("10GB"), Some("without a B"));
+    check(size("0"), Some("such as 500Mi"));
+    check(size("big"), Some("such as 500Mi"));
 }
 
 #[test]
@@ -145,8 +148,8 @@ fn rule_4_tag_and_digest_exclude_each_other() {
     check(json!({"image": {"tag": "1.2.3"}}), None);
     check(json!({"image": {"digest": digest}}), None);
     check(json!({"image": {"tag": "1.2.3", "digest": digest}}), Some("exclude each other"));
-    check(json!({"image": {"digest": "sha256:0a"}}), Some("pattern"));
-    check(json!({"image": {"digest": digest.to_uppercase()}}), Some("pattern"));
+    check(json!({"image": {"digest": "sha256:0a"}}), Some("64 hexadecimal digits"));
+    check(json!({"image": {"digest": digest.to_uppercase()}}), Some("64 hexadecimal digits"));
     check(json!({"image": {"pullPolicy": "Sometimes"}}), Some("enum"));
 }
 
@@ -168,11 +171,11 @@ fn rule_5_one_influxdb_is_the_default() {
     check(teams, Some("the default influxdb cannot have namespaces"));
     check(influxdb(json!({"namespaces": ["a"]})), Some("cannot have namespaces"));
     check(influxdb(json!({"name": "a.B_c-9"})), None);
-    check(influxdb(json!({"name": "a b"})), Some("pattern"));
-    check(influxdb(json!({"name": ""})), Some("pattern"));
+    check(influxdb(json!({"name": "a b"})), Some("only letters"));
+    check(influxdb(json!({"name": ""})), Some("only letters"));
     check(influxdb(json!({"urls": ["https://influxdb.example.com:8086"]})), None);
-    check(influxdb(json!({"urls": ["influxdb:8086"]})), Some("pattern"));
-    check(influxdb(json!({"urls": ["udp://influxdb:8086"]})), Some("pattern"));
+    check(influxdb(json!({"urls": ["influxdb:8086"]})), Some("such as http://influxdb"));
+    check(influxdb(json!({"urls": ["udp://influxdb:8086"]})), Some("such as http://influxdb"));
     check(influxdb(json!({"urls": []})), Some("length"));
     check(influxdb(json!({"subscriptionProtocol": "https"})), None);
     check(influxdb(json!({"subscriptionProtocol": "udp"})), None);
@@ -209,10 +212,10 @@ fn rule_8_no_control_characters_reach_toml_or_influxql() {
     check(subscriptions(json!({"a": ["x\u{0}"]})), Some("pattern"));
     check(subscriptions(json!({"a": ["x\u{7f}"]})), Some("pattern"));
     check(influxdb(json!({"excludedSubscriptions": {"a\tb": []}})), Some("control characters"));
-    check(influxdb(json!({"urls": ["http://a:1/\nb"]})), Some("pattern"));
-    check(influxdb(json!({"urls": ["http://a:1/\"b"]})), Some("pattern"));
-    check(json!({"clusterDomain": "a\nb"}), Some("pattern"));
-    check(json!({"external": {"addressTemplate": "a-{ordinal}\n"}}), Some("pattern"));
+    check(influxdb(json!({"urls": ["http://a:1/\nb"]})), Some("such as http://influxdb"));
+    check(influxdb(json!({"urls": ["http://a:1/\"b"]})), Some("such as http://influxdb"));
+    check(json!({"clusterDomain": "a\nb"}), Some("only a-z"));
+    check(json!({"external": {"addressTemplate": "a-{ordinal}\n"}}), Some("host:port"));
 }
 
 #[test]
@@ -234,6 +237,17 @@ fn resources_are_quantities() {
 }
 
 #[test]
+fn mistakes_are_answered_with_advice_instead_of_a_pattern() {
+    for (name, yaml) in files() {
+        for pattern in yaml.lines().filter_map(|line| line.trim().strip_prefix("pattern: ")) {
+            // Rules for these two would exceed the cost that Kubernetes allows.
+            let is_too_costly = pattern == QUANTITY || pattern.starts_with(r"^[^\x00");
+            assert!(is_too_costly, "{name}: add {pattern} to crd/pattern.rs");
+        }
+    }
+}
+
+#[test]
 fn logins_need_users_and_users_need_logins() {
     let http = |http: Value| json!({"http": http});
     check(http(json!({"authEnabled": false})), None);
@@ -242,7 +256,7 @@ fn logins_need_users_and_users_need_logins() {
     check(http(json!({"usersSecretRef": {"name": "people"}})), Some("need each other"));
     check(
         http(json!({"authEnabled": true, "usersSecretRef": {"name": "people", "key": "a/b"}})),
-        Some("pattern"),
+        Some("only letters"),
     );
 }
 
@@ -258,9 +272,9 @@ fn an_external_address_differs_between_members() {
         check(address(fine), None);
     }
     check(address("kap.example.com:9092"), Some("must differ between members"));
-    check(address("kap-{ordinal}.example.com:{name}"), Some("pattern"));
-    check(address("http://kap-{ordinal}"), Some("pattern"));
-    check(address("kap-{number}"), Some("pattern"));
+    check(address("kap-{ordinal}.example.com:{name}"), Some("host:port"));
+    check(address("http://kap-{ordinal}"), Some("host:port"));
+    check(address("kap-{number}"), Some("host:port"));
 }
 
 #[test]
@@ -269,10 +283,10 @@ fn the_external_url_is_one_that_a_browser_can_open() {
         ("https://kapacitor.example.com", None),
         ("http://192.0.2.1:9092/", None),
         ("https://tools.example.com/kapacitor/", None),
-        ("kapacitor.example.com", Some("pattern")),
-        ("https://", Some("pattern")),
-        ("https://ann:sesame@example.com", Some("pattern")),
-        ("https://example.com/?a=b", Some("pattern")),
+        ("kapacitor.example.com", Some("such as https://kapacitor")),
+        ("https://", Some("such as https://kapacitor")),
+        ("https://ann:sesame@example.com", Some("such as https://kapacitor")),
+        ("https://example.com/?a=b", Some("such as https://kapacitor")),
     ] {
         check(json!({"externalUrl": url}), expect);
     }

@@ -82,10 +82,9 @@ fn mistakes_are_refused_with_what_to_change() {
     cluster.apply_spec("{replicas: 0, storage: {size: 64Mi}}").expect("a good one is taken");
     for (spec, says) in [
         ("{replicas: 0, service: {nodePort: 30092}}", "need the type NodePort"),
-        (
-            "{replicas: 0, storage: {size: 64Mi, storageClassName: other}}",
-            "storageClassName is immutable",
-        ),
+        ("{replicas: 0, storage: {size: 10GB}}", "such as 500Mi, 10Gi or 10G"),
+        ("{replicas: 0, resources: {limits: {cpu: 1, memory: 1GB}}}", "without a B"),
+        ("{replicas: 0, externalUrl: kapacitor.example.com}", "with http:// or https://"),
     ] {
         let said = cluster.apply_spec(spec).expect_err(spec);
         assert!(said.contains(says), "{spec}: {said}");

@@ -96,3 +96,34 @@ fn where_volumes_cannot_grow_the_status_says_so() {
     cluster.await_sync(3);
     assert_eq!(uids(&cluster), pods);
 }
+
+/// The UID and the class of each claim.
+fn claims(cluster: &Cluster<'_>) -> BTreeSet<(String, String)> {
+    let claims = cluster.namespace.list("pvc").into_iter();
+    claims
+        .map(|claim| (text(&claim["metadata"]["uid"]), text(&claim["spec"]["storageClassName"])))
+        .collect()
+}
+
+#[test]
+fn a_typo_in_the_class_can_be_corrected_and_no_volume_is_lost() {
+    let namespace = Namespace::new("volumes-typo");
+    growing_class();
+    let cluster =
+        Cluster::apply(&namespace, "{replicas: 2, storage: {size: 64Mi, storageClassName: typo}}");
+    cluster.await_claims(2);
+    cluster.patch(&json!({"storage": {"storageClassName": CLASS}}));
+    cluster.await_sync(2);
+    let bound = claims(&cluster);
+    assert!(bound.iter().all(|(_, class)| class == CLASS), "{bound:?}");
+
+    // Only the new member waits for the next typo, and then gets the default class.
+    let pods = uids(&cluster);
+    cluster.patch(&json!({"replicas": 3, "storage": {"storageClassName": "typo"}}));
+    cluster.await_claims(3);
+    cluster.patch(&json!({"storage": {"storageClassName": null}}));
+    cluster.await_sync(3);
+    assert!(claims(&cluster).is_superset(&bound), "bound claims stay");
+    let now = uids(&cluster);
+    assert!(pods.iter().all(|(name, uid)| now[name] == *uid), "{now:?}, before {pods:?}");
+}

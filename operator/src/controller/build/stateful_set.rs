@@ -6,6 +6,7 @@ use serde_json::{Value, json};
 
 use super::super::desired::Desired;
 use super::pod;
+use crate::name;
 
 pub(super) fn service_account(desired: &Desired) -> ServiceAccount {
     super::typed(json!({
@@ -48,13 +49,15 @@ fn claim(desired: &Desired) -> Value {
         "accessModes": ["ReadWriteOnce"],
         "resources": {"requests": {"storage": storage.size}},
     });
+    let mut metadata = json!({"name": "data", "labels": desired.names.selector()});
     if let Some(class) = &storage.storage_class_name {
+        metadata["annotations"][name::STORAGE_CLASS] = json!(class);
         spec["storageClassName"] = json!(class);
     }
     json!({
         "apiVersion": "v1",
         "kind": "PersistentVolumeClaim",
-        "metadata": {"name": "data", "labels": desired.names.selector()},
+        "metadata": metadata,
         "spec": spec,
     })
 }
