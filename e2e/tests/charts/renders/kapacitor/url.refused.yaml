@@ -1,2 +1,2 @@
-# influxdb/urls/0
+# influxdb.urls[0] must be a URL that begins with http://
 influxdb: {urls: ["influxdb:8086"]}

@@ -1,0 +1,20 @@
+{{- /* Checks the form of strings. A pattern in values.schema.json would answer a mistake with the
+       regular expression. */}}
+{{- range $name := list "image" "memberImage" }}
+{{- $digest := (get $.Values $name).digest }}
+{{- if and $digest (not (regexMatch "^sha256:[0-9a-f]{64}$" $digest)) }}
+{{- fail (printf "%s.digest must be sha256: and 64 hexadecimal digits in lower case" $name) }}
+{{- end }}
+{{- end }}
+{{- range $name := list "watchNamespaces" "sharedClusterNamespaces" }}
+{{- range get $.Values $name | default list }}
+{{- if not (regexMatch "^[a-z0-9]([-a-z0-9]*[a-z0-9])?$" .) }}
+{{- fail (printf "%s: %q is not the name of a namespace: list each one, as in [team-a, team-b]" $name .) }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- with .Values.prometheusRule.runbookUrl }}
+{{- if not (regexMatch "^https?://." .) }}
+{{- fail "prometheusRule.runbookUrl must be a URL that begins with http:// or https://" }}
+{{- end }}
+{{- end }}

@@ -1,0 +1,2 @@
+# is not the name of a namespace
+watchNamespaces: [team-*]
