@@ -90,7 +90,7 @@ part charts 1 'Helm charts, their alerts, and the files of a release'
 part_charts() {
     packages --tests
     debug_build
-    step e2e/install/tools.sh helm
+    step e2e/install/tools.sh helm kubectl
     step e2e/install/python_tools.sh checkers
     step cargo test --quiet --test charts
 }

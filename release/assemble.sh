@@ -37,6 +37,7 @@ image kapacitor-operator
 
 for crd in crds/*.yaml; do echo ---; cat "$crd"; done >"$files/kapacitor-crds-$version.yaml"
 install -m 644 library/kubernetes.yaml "$files/kapacitor-library-$version.yaml"
+install -m 644 release/kustomize-references.yaml "$files/kapacitor-kustomize-references-$version.yaml"
 cp -r charts "$work"
 package_charts
 finish "$out"

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Links the programs of these tools into one folder, and prints that folder. Needs no root.
-#   tools.sh [kubernetes] [helm] [docker-compose] [cosign] [mdbook] [actionlint]
+#   tools.sh [kubernetes] [kubectl] [helm] [docker-compose] [cosign] [mdbook] [actionlint]
 # A program comes from PATH if it has the major version below, and at least the minor version.
 # Otherwise micromamba downloads that version from conda-forge.
 set -euo pipefail
@@ -60,13 +60,14 @@ for tool; do
         provide etcd 3.4.16 etcd
         provide coredns 1.8.4 coredns
         ;;
+    kubectl) provide kubernetes-client 1.34.3 kubectl ;;
     helm) provide kubernetes-helm 4.2.0 helm ;;
     docker-compose) provide docker-compose 5.5.1 docker-compose ;;
     cosign) provide cosign 3.0.4 cosign ;;
     mdbook) provide mdbook 0.5.2 mdbook ;;
     actionlint) provide actionlint 1.7.12 actionlint ;;
     *)
-        echo "invalid tool $tool: expected kubernetes, helm, docker-compose, cosign, mdbook or actionlint"
+        echo "invalid tool $tool: expected kubernetes, kubectl, helm, docker-compose, cosign, mdbook or actionlint"
         exit 1
         ;;
     esac

@@ -1,11 +1,12 @@
 //! The charts and releases, from outside: renders as recorded, lint, schemas and security, READMEs
 //! as the comments say, alerts and dashboards as promtool reads them, the files of a release. Needs
-//! helm (`e2e/install/tools.sh helm`), promtool (Debian's prometheus) and
+//! helm and kubectl (`e2e/install/tools.sh helm kubectl`), promtool (Debian's prometheus) and
 //! `e2e/install/python_tools.sh checkers`.
 
 mod alerts;
 mod artifact_hub;
 mod checkers;
+mod kustomize;
 mod readme;
 mod release;
 mod renders;

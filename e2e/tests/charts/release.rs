@@ -102,6 +102,7 @@ fn a_release_has_all_files_and_two_runs_give_the_same_bytes() {
         "kapacitor-V.tgz",
         "kapacitor-crds-V.yaml",
         "kapacitor-kustomize-V.tar.gz",
+        "kapacitor-kustomize-references-V.yaml",
         "kapacitor-library-V.yaml",
         "kapacitor-operator-V-amd64.cdx.json",
         "kapacitor-operator-V-arm64.cdx.json",

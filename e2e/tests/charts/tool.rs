@@ -8,12 +8,16 @@ pub(crate) use e2e::program::root;
 /// The charts.
 pub(crate) const CHARTS: [&str; 2] = ["kapacitor", "kapacitor-operator"];
 
-/// Helm, built beside the Kubernetes programs.
 pub(crate) fn helm() -> Command {
+    installed("helm")
+}
+
+/// One of the Kubernetes programs.
+pub(crate) fn installed(name: &str) -> Command {
     let bin = std::env::var_os("KUBE_BIN").map_or_else(|| root().join("e2e/kube/bin"), Into::into);
-    let helm = bin.join("helm");
-    assert!(helm.is_file(), "{} is missing: e2e/install/tools.sh helm installs it", helm.display());
-    Command::new(helm)
+    let path = bin.join(name);
+    assert!(path.is_file(), "{} is missing: run e2e/install/tools.sh {name}", path.display());
+    Command::new(path)
 }
 
 /// The output of a command, or its error.
