@@ -22,6 +22,7 @@ pub mod definition;
 pub mod download;
 pub mod explain;
 pub mod folder;
+pub mod handler_resource;
 pub mod managed;
 pub mod problem;
 pub mod recording;

@@ -36,7 +36,7 @@ const TABLE: &[(&str, &[&str])] = &[
     ("member", &["model", "gossip", "dedup", "alert", "notify", "rpc"]),
     ("replica", &["model", "tick", "engine", "rpc", "member"]),
     ("connect", &[]),
-    ("client", &["model", "tick", "alert", "notify", "connect"]),
+    ("client", &["model", "tick", "alert", "receiver", "notify", "connect"]),
     ("influx", &["connect"]),
     ("backtest", &["model", "engine", "replay", "influx"]),
     // Rule tests run in it.
@@ -54,10 +54,7 @@ const TABLE: &[(&str, &[&str])] = &[
             "replica",
         ],
     ),
-    (
-        "kapacitor-operator",
-        &["tick", "alert", "receiver", "notify", "engine", "connect", "client", "influx"],
-    ),
+    ("kapacitor-operator", &["tick", "alert", "engine", "connect", "client", "influx"]),
     ("e2e", &["client"]),
 ];
 

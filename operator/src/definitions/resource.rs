@@ -4,16 +4,16 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 
-use alert::{HandlerSpec, Placeholder, refuse_placeholders};
+use alert::HandlerSpec;
+use client::definition::InvalidDefinition;
+use client::handler_resource::{self, SecretKey};
 use engine::Plan;
 use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt as _;
 use kube::api::ApiResource;
-use notify::{Handler, HandlerError};
 use parking_lot::Mutex;
-use receiver::KindError;
 use serde::{Deserialize, Serialize};
-use serde_json::{Map, Value};
+use serde_json::json;
 use tick::{Diagnostic, TaskType};
 
 use super::Labels;
@@ -25,8 +25,6 @@ use crate::crd::{
 
 /// Maximum size of a spec as JSON.
 const MAX_BYTES: usize = 128 << 10;
-/// Maximum number of values from Secrets in one handler.
-const MAX_SECRETS: usize = 16;
 
 /// Deserializes from a whole resource.
 #[derive(Debug, Serialize, Deserialize)]
@@ -169,41 +167,13 @@ fn describe(error: Diagnostic) -> String {
 }
 
 fn check_handler(handler: &KapacitorHandlerSpec) -> Result<Needs, String> {
-    let mut secrets = Vec::new();
-    let spec = handler_spec(handler, "handler", &mut |reference| {
-        secrets.push(reference);
-        "secret".to_owned()
-    })?;
-    if !secrets.is_empty() && matches!(&*spec.kind, "publish" | "aggregate") {
-        return Err(format!(
-            "spec.options of {} cannot come from Secrets: topics are visible",
-            spec.kind
-        ));
-    }
-    if secrets.len() > MAX_SECRETS {
-        return Err(format!("spec.options has more than {MAX_SECRETS} values from Secrets"));
-    }
-    spec.validate().map_err(|error| format!("spec: {error}"))?;
-    if let Err(Placeholder::Reference(option)) = refuse_placeholders(&spec.kind, &spec.options) {
-        return Err(format!(
-            "spec.options.{option} has ${{NAME}}, which is not filled in here: use secretKeyRef"
-        ));
-    }
-    match Handler::compile(Arc::new(spec)) {
-        Ok(_) => {}
-        // The cause may be the placeholder for a Secret. Members check the real value.
-        Err(HandlerError::Kind(KindError::Value(_))) if !secrets.is_empty() => {}
-        Err(error @ HandlerError::Kind(KindError::Unknown(_))) => {
-            return Err(format!("spec.kind: {error}"));
+    for (field, value) in [("options", &handler.options), ("notify", &handler.notify)] {
+        if *value == TOO_LARGE {
+            return Err(format!("spec.{field} is too deep, or has over {MAX_VALUES} values"));
         }
-        Err(error @ (HandlerError::Match(_) | HandlerError::Matcher(_))) => {
-            return Err(format!("spec.match: {error}"));
-        }
-        // Its text begins with the name of its field.
-        Err(error @ HandlerError::Policy(_)) => return Err(format!("spec.{error}")),
-        Err(error) => return Err(format!("spec.options: {error}")),
     }
-    Ok(Needs { secrets, ..Needs::default() })
+    let secrets = handler_resource::check(&json!(handler)).map_err(|error| error.message)?;
+    Ok(Needs { secrets: secrets.into_iter().map(key_ref).collect(), ..Needs::default() })
 }
 
 /// Converts a handler to the form of the API. `read` returns the value for each `secretKeyRef`.
@@ -211,49 +181,10 @@ pub(super) fn handler_spec(
     handler: &KapacitorHandlerSpec,
     id: &str,
     read: &mut dyn FnMut(SecretKeyRef) -> String,
-) -> Result<HandlerSpec, String> {
-    let mut options = match &handler.options {
-        Value::Null => Map::new(),
-        Value::Object(options) => options.clone(),
-        _ => return Err(format!("spec.options is too deep, or has over {MAX_VALUES} values")),
-    };
-    for (name, value) in &mut options {
-        insert_secrets(value, read).ok_or_else(|| {
-            format!("spec.options.{name}: invalid secretKeyRef: expected {{name: NAME, key: KEY}}")
-        })?;
-    }
-    let notify = match &handler.notify {
-        Value::Null => None,
-        Value::Object(block) => Some(block.clone()),
-        _ => return Err(format!("spec.notify is too deep, or has over {MAX_VALUES} values")),
-    };
-    let matching =
-        Option::deserialize(&handler.matching).map_err(|error| format!("spec.{error}"))?;
-    Ok(HandlerSpec {
-        notify,
-        id: id.to_owned(),
-        topic: handler.topic.clone(),
-        kind: handler.kind.clone(),
-        options,
-        matching: matching.unwrap_or_default(),
-        ..HandlerSpec::default()
-    })
+) -> Result<HandlerSpec, InvalidDefinition> {
+    handler_resource::convert(&json!(handler), id, &mut |secret| read(key_ref(secret)))
 }
 
-fn insert_secrets(value: &mut Value, read: &mut dyn FnMut(SecretKeyRef) -> String) -> Option<()> {
-    if let Some(reference) = value.get("secretKeyRef") {
-        let reference = SecretKeyRef::deserialize(reference).ok()?;
-        // The name becomes part of a URL, and no schema has checked it.
-        let is_plain = |c: char| c.is_ascii_alphanumeric();
-        let is_valid = reference.name.starts_with(is_plain)
-            && reference.name.chars().all(|c| is_plain(c) || c == '-' || c == '.');
-        *value = is_valid.then(|| read(reference))?.into();
-    }
-    match value {
-        Value::Object(fields) => {
-            fields.values_mut().try_for_each(|value| insert_secrets(value, read))
-        }
-        Value::Array(items) => items.iter_mut().try_for_each(|item| insert_secrets(item, read)),
-        _ => Some(()),
-    }
+fn key_ref(SecretKey { name, key }: SecretKey) -> SecretKeyRef {
+    SecretKeyRef { name, key }
 }
