@@ -6,9 +6,13 @@ metadata:
 spec:
   script: |
     var measurement string
+
     var field string
+
     var warn float
+
     var groups = ['host']
+
     var period = 1m
 
     stream

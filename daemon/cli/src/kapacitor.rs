@@ -33,6 +33,7 @@ mod dbrp;
 mod error_excerpt;
 mod find_files;
 mod handler_file;
+mod manifest;
 mod var_format;
 
 #[cfg(test)]

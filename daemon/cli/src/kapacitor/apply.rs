@@ -13,7 +13,7 @@ use client::folder::{self, HANDLERS, SUBFOLDERS};
 use client::secrets;
 use similar::TextDiff;
 
-use super::test;
+use super::{manifest, test};
 use crate::command::{Call, Command, CommandResult, Failure, Output};
 use crate::environment::Environment;
 use crate::file;
@@ -54,6 +54,7 @@ async fn run(call: Call) -> CommandResult {
     if range.is_some() && !is_on("dry-run") {
         return Err(Failure::usage("-since needs -dry-run."));
     }
+    refuse_resources(Path::new(dir))?;
     let folder = read(Path::new(dir))?;
     let request = ApplyRequest {
         prune: is_on("prune"),
@@ -84,6 +85,23 @@ async fn run(call: Call) -> CommandResult {
         out = code_block(&out) + &test::impact::table(member, comparison, range).await?;
     }
     Ok(Output { out, ..Output::notes(applied.notes) })
+}
+
+/// Resources may lie beside the definitions of a folder, but not among them or in their place.
+fn refuse_resources(dir: &Path) -> Result<(), String> {
+    let definitions = SUBFOLDERS.iter().flat_map(|(subfolder, _)| folder::list(dir, subfolder));
+    let mut files: Vec<_> = definitions.flatten().collect();
+    if files.is_empty() {
+        files.extend(folder::walk(dir, dir, &|_| true).into_iter().flatten());
+        files.push(dir.to_owned());
+    }
+    match files.iter().find(|path| manifest::has_rules(path)) {
+        Some(path) => {
+            let name = path.display();
+            Err(format!("{name} has Kubernetes resources: deploy it with kubectl apply -f {name}"))
+        }
+        None => Ok(()),
+    }
 }
 
 fn advise(error: client::Error) -> Failure {

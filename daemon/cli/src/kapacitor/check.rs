@@ -1,10 +1,12 @@
-//! `kapacitor check PATH…`: finds the errors in scripts, task files and handler files that no
-//! configuration can mend.
+//! `kapacitor check PATH…`: finds the errors in scripts, task files, handler files and Kubernetes
+//! resources that no configuration can mend.
 //!
-//! The name of a file's folder says what the file is, as for `kapacitor apply`. A script in any
-//! other folder is a template if it has a var without a value, and otherwise a task.
+//! A resource says what it is. For other files, the name of their folder does, as for
+//! `kapacitor apply`. A script in any other folder is a template if it has a var without a value,
+//! and otherwise a task.
 
 pub(super) mod error_position;
+mod resource;
 mod script;
 
 #[cfg(test)]
@@ -21,16 +23,17 @@ use notify::{Handler, HandlerError};
 use receiver::KindError;
 use tick::{Diagnostic, Var};
 
-use super::{compile, error_excerpt, find_files, handler_file};
+use super::{compile, error_excerpt, find_files, handler_file, manifest};
 use crate::command::{Call, Command, CommandResult, Failure, Output};
 use crate::file;
 
 pub(crate) const COMMAND: Command = Command {
     name: "check",
     arguments: "<files or folders>",
-    about: "Checks TICKscripts, task files and handler files without a server.\n\
-            Folders are searched for .tick files, and for the files in tasks and handlers that apply would read.\n\
-            Prints the first error of each file, and exits with 1 if there are any.",
+    about: "Checks TICKscripts, task files, handler files and Kubernetes resources without a server.\n\
+            Folders are searched for .tick files, for the files in tasks and handlers that apply would read,\n\
+            and for files with a KapacitorTask, KapacitorTemplate or KapacitorHandler.\n\
+            Prints the first error of each file or resource, and exits with 1 if there are any.",
     flags: &[],
     run: |call| Box::pin(async move { run(&call) }),
 };
@@ -39,12 +42,13 @@ fn run(call: &Call) -> CommandResult {
     if call.line.arguments.is_empty() {
         return Err(Failure::usage("Must provide a file or a folder."));
     }
-    let is_wanted = |path: &Path| folder::is_script(path) || folder::locate(path).is_some();
+    let is_wanted = |path: &Path| folder::is_script(path) || has_definitions(path);
     let files = find_files::find(&call.line.arguments, is_wanted, "scripts, tasks or handlers")?;
-    let mut checker = Checker::default();
-    let errors: Vec<String> = files.iter().filter_map(|path| checker.check(path).err()).collect();
+    let mut checker = Checker::new(&files);
+    let results: Vec<_> = files.iter().flat_map(|path| checker.check(path)).collect();
+    let valid = results.iter().filter(|result| result.is_ok()).count();
+    let errors: Vec<String> = results.into_iter().filter_map(Result::err).collect();
     let notes = Output::notes(checker.notes);
-    let valid = files.len() - errors.len();
     if errors.is_empty() {
         return Ok(Output { out: format!("{valid} valid\n"), ..notes });
     }
@@ -52,14 +56,21 @@ fn run(call: &Call) -> CommandResult {
     Err(Failure::InvalidFiles(Output { out, note: errors.join("\n") + "\n" + &notes.note }))
 }
 
-/// Checks the definitions in and below a folder. Returns each file with its first error, if any.
-pub(super) fn definitions_in(dir: &Path) -> Vec<(PathBuf, Result<(), String>)> {
-    let mut checker = Checker::default();
+/// Checks the definitions in and below some folders. Returns the file of each, with its first
+/// error, if any.
+pub(super) fn definitions_in(dirs: &[PathBuf]) -> Vec<(PathBuf, Result<(), String>)> {
+    let entries: Vec<_> =
+        dirs.iter().flat_map(|dir| folder::walk(dir, dir, &has_definitions)).collect();
+    let mut checker = Checker::new(entries.iter().flatten());
     let check = |entry: Result<PathBuf, Unreadable>| match entry {
-        Ok(path) => (path.clone(), checker.check(&path)),
-        Err(Unreadable { path, reason }) => (path, Err(reason)),
+        Ok(path) => checker.check(&path).into_iter().map(|result| (path.clone(), result)).collect(),
+        Err(Unreadable { path, reason }) => vec![(path, Err(reason))],
     };
-    folder::walk(dir, dir, &|path| folder::locate(path).is_some()).into_iter().map(check).collect()
+    entries.into_iter().flat_map(check).collect()
+}
+
+pub(super) fn has_definitions(path: &Path) -> bool {
+    folder::locate(path).is_some() || manifest::has_rules(path)
 }
 
 /// A file and its content.
@@ -85,12 +96,26 @@ struct Checker {
     defined: BTreeMap<(PathBuf, &'static str, String), PathBuf>,
     /// The default alert ids of the tasks so far, by their folder.
     default_ids: BTreeMap<PathBuf, DefaultIds>,
+    /// The resources in all files, among which tasks find their templates.
+    resources: Arc<[manifest::Resource]>,
     notes: Vec<String>,
 }
 
 impl Checker {
-    /// Returns the first error of a file, ready to be shown.
-    fn check(&mut self, path: &Path) -> Result<(), String> {
+    fn new<'a>(files: impl IntoIterator<Item = &'a PathBuf>) -> Self {
+        Self { resources: manifest::resources_in(files).into(), ..Self::default() }
+    }
+
+    /// Returns the first error of each definition in a file, ready to be shown.
+    fn check(&mut self, path: &Path) -> Vec<Result<(), String>> {
+        match manifest::read(path) {
+            Ok(Some(all)) => all.iter().map(|resource| self.check_resource(resource)).collect(),
+            Ok(None) => vec![self.check_file(path)],
+            Err(error) => vec![Err(error)],
+        }
+    }
+
+    fn check_file(&mut self, path: &Path) -> Result<(), String> {
         let name = find_files::shown(path);
         let location = folder::locate(path);
         if let Some((root, _)) = &location {
@@ -102,8 +127,8 @@ impl Checker {
                 let invalid = |error| source.error(error);
                 check_id("template", &folder::stem(path)).map_err(invalid)?;
                 self.define(source, &root, TEMPLATES, folder::stem(path)).map_err(invalid)?;
-                self.note_functions(source, &source.text);
-                self.note_mistakes(source, &source.text);
+                self.note_functions(&source.name, &source.text);
+                self.note_mistakes(&source.name, &source.text);
                 script::check_template(&source.text).map_err(|error| source.script_error(&error))
             }
             Some((root, TASKS)) => self.check_task(source, &root),
@@ -112,15 +137,15 @@ impl Checker {
                 error_excerpt::headline(&source.name, &error_position::locate(&source.text, error))
             }),
             None if folder::is_script(path) => {
-                self.note_functions(source, &source.text);
-                self.note_mistakes(source, &source.text);
+                self.note_functions(&source.name, &source.text);
+                self.note_mistakes(&source.name, &source.text);
                 let root = path.parent().unwrap_or(path);
                 let id = folder::stem(path);
-                self.note_shared_id(source, root, &id, &source.text, &BTreeMap::new());
+                self.note_shared_id(&source.name, root, &id, &source.text, &BTreeMap::new());
                 script::check_alone(&source.text).map_err(|error| source.script_error(&error))
             }
             None => Err(format!(
-                "{}: expected a .tick file, or a YAML or JSON file in a folder named {TASKS} or {HANDLERS}",
+                "{}: expected a .tick file, Kubernetes resources, or a YAML or JSON file in a folder named {TASKS} or {HANDLERS}",
                 source.name
             )),
         }
@@ -141,9 +166,9 @@ impl Checker {
                 "a task needs a script or a template-id",
             )));
         }
-        self.note_functions(source, &task.script);
+        self.note_functions(&source.name, &task.script);
         if task.template_id.is_empty() {
-            self.note_mistakes(source, &task.script);
+            self.note_mistakes(&source.name, &task.script);
         }
         let in_script = |error: Diagnostic| match &*task.template_id {
             _ if folder::is_script(source.path) => source.script_error(&error),
@@ -160,7 +185,7 @@ impl Checker {
             let vars = compile::read_vars(&task.vars, &declared).map_err(invalid)?;
             script::check_task(&task.script, &vars, &task.dbrps).map_err(in_script)?;
             if task.status != Some(TaskStatus::Disabled) {
-                self.note_shared_id(source, root, &task.id, &task.script, &vars);
+                self.note_shared_id(&source.name, root, &task.id, &task.script, &vars);
             }
         }
         check_dbrps(&task, !program.dbrps().is_empty()).map_err(invalid)
@@ -206,14 +231,14 @@ impl Checker {
         Err(InvalidDefinition::key("id", text))
     }
 
-    fn note_mistakes(&mut self, source: &Source<'_>, script: &str) {
+    fn note_mistakes(&mut self, name: &str, script: &str) {
         let mistakes = script::likely_mistakes(script).unwrap_or_default();
-        self.notes.extend(mistakes.iter().map(|text| format!("{}: {text}", source.name)));
+        self.notes.extend(mistakes.iter().map(|text| format!("{name}: {text}")));
     }
 
     fn note_shared_id(
         &mut self,
-        source: &Source<'_>,
+        name: &str,
         root: &Path,
         id: &str,
         script: &str,
@@ -221,14 +246,13 @@ impl Checker {
     ) {
         let Ok(plan) = compile::task(script, vars) else { return };
         let note = self.default_ids.entry(root.to_owned()).or_default().add(id, &plan);
-        self.notes.extend(note.map(|text| format!("{}: {text}", source.name)));
+        self.notes.extend(note.map(|text| format!("{name}: {text}")));
     }
 
-    fn note_functions(&mut self, source: &Source<'_>, script: &str) {
+    fn note_functions(&mut self, name: &str, script: &str) {
         if let Some(udf) = tick::parse(script).ok().and_then(|program| program.udfs().pop_first()) {
             self.notes.push(format!(
-                "{}: only the syntax was checked, because @{udf}() is a user-defined function",
-                source.name
+                "{name}: only the syntax was checked, because @{udf}() is a user-defined function"
             ));
         }
     }

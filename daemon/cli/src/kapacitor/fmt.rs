@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 use std::io::Write as _;
 use std::path::Path;
 
-use super::{error_excerpt, find_files};
+use super::{error_excerpt, find_files, manifest};
 use crate::command::{Call, Command, CommandResult, Failure, Output};
 use crate::flags::Flag;
 use crate::{file, terminal};
@@ -14,6 +14,7 @@ pub(crate) const COMMAND: Command = Command {
     arguments: "<files or folders>",
     about: "Formats TICKscripts without a server.\n\
             Rewrites .tick files, and prints the names of those that changed; folders are searched for them.\n\
+            In a KapacitorTask or KapacitorTemplate, it rewrites a `script: |` and keeps the rest of the file.\n\
             With - as the only argument, formats standard input to standard output.",
     flags: &[Flag::switch("check", "change nothing; exit with 1 if a file is not formatted")],
     run: |call| Box::pin(async move { run(&call) }),
@@ -33,27 +34,35 @@ fn run(call: &Call) -> CommandResult {
         _ => {}
     }
     let mut output = Output::default();
-    for path in find_files::find(&call.line.arguments, client::folder::is_script, "*.tick files")? {
-        let _ = match format_file(&path, only_checks) {
+    let mut notes = Vec::new();
+    let is_wanted = |path: &Path| client::folder::is_script(path) || manifest::has_rules(path);
+    for path in find_files::find(&call.line.arguments, is_wanted, "*.tick files or resources")? {
+        let _ = match format_file(&path, only_checks, &mut notes) {
             Ok(true) => writeln!(output.out, "{}", find_files::shown(&path)),
             Ok(false) => Ok(()),
             Err(error) => writeln!(output.note, "{error}"),
         };
     }
     let has_passed = output.note.is_empty() && (!only_checks || output.out.is_empty());
+    output.note += &Output::notes(notes).note;
     if has_passed { Ok(output) } else { Err(Failure::InvalidFiles(output)) }
 }
 
 /// Returns true if the file was not formatted.
-fn format_file(path: &Path, only_checks: bool) -> Result<bool, String> {
+fn format_file(path: &Path, only_checks: bool, notes: &mut Vec<String>) -> Result<bool, String> {
     let name = find_files::shown(path);
     let text = file::read(&name)?;
-    let formatted = format(&name, &text)?;
-    let differs = formatted != text;
-    if differs && !only_checks {
+    let formatted = match manifest::read(path)? {
+        Some(resources) => manifest::format(&resources, notes)?,
+        None => Some(format(&name, &text)?),
+    };
+    let Some(formatted) = formatted.filter(|formatted| *formatted != text) else {
+        return Ok(false);
+    };
+    if !only_checks {
         file::replace(path, &formatted)?;
     }
-    Ok(differs)
+    Ok(true)
 }
 
 fn format_input(only_checks: bool) -> CommandResult {

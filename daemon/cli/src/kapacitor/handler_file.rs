@@ -1,5 +1,6 @@
 //! Topic handlers for checks, tests and backtests, which send nothing and so need no secrets.
 
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use alert::{HandlerSpec, REDACTED};
@@ -8,7 +9,7 @@ use client::{folder, secrets};
 use receiver::Action;
 
 use super::check::error_position;
-use super::{error_excerpt, find_files};
+use super::{error_excerpt, find_files, manifest};
 use crate::file;
 
 /// Values that stand in for a secret, one for each form that an option may require.
@@ -23,26 +24,33 @@ pub(super) fn parse(text: &str) -> Result<HandlerSpec, InvalidDefinition> {
     Ok(with_stand_ins(spec))
 }
 
-/// Reads handler files. No error shows a line, because it may contain a secret.
+/// Reads handler files, and the handlers in files of resources. No error shows a line, because it
+/// may contain a secret.
 pub(super) fn read_all(paths: &[PathBuf]) -> Result<Vec<HandlerSpec>, String> {
-    let mut handlers: Vec<HandlerSpec> = Vec::new();
+    let mut handlers = Vec::new();
+    let mut defined = BTreeMap::new();
     for path in paths {
-        let spec = read(path)?;
-        let is_same = |known: &HandlerSpec| known.id == spec.id && known.topic == spec.topic;
-        if let Some(first) = handlers.iter().position(is_same) {
-            let [name, first] = [path, &paths[first]].map(|path| find_files::shown(path));
-            return Err(format!("{name}: {first} defines the same ID: remove one of them"));
+        for spec in read(path)? {
+            if let Some(first) = defined.insert((spec.topic.clone(), spec.id.clone()), path) {
+                let [name, first] = [path, first].map(|path| find_files::shown(path));
+                return Err(format!("{name}: {first} defines the same ID: remove one of them"));
+            }
+            handlers.push(spec);
         }
-        handlers.push(spec);
     }
     Ok(handlers)
 }
 
-fn read(path: &Path) -> Result<HandlerSpec, String> {
+fn read(path: &Path) -> Result<Vec<HandlerSpec>, String> {
     file::require_extension(path, &["yaml", "yml", "json"])?;
+    if let Some(resources) = manifest::read(path)? {
+        let handlers = resources.iter().filter(|resource| resource.kind() == manifest::HANDLER);
+        return handlers.map(manifest::Resource::handler).collect();
+    }
     let name = find_files::shown(path);
     let text = file::read(&name)?;
     parse(&text)
+        .map(|spec| vec![spec])
         .map_err(|error| error_excerpt::headline(&name, &error_position::locate(&text, error)))
 }
 

@@ -32,6 +32,7 @@ pub(super) use self::backtest::range;
 use self::report::Outcome;
 pub(super) use self::script::Script;
 use self::suites::Suites;
+use super::check::has_definitions;
 use crate::command::{Call, Command, CommandResult, Failure};
 use crate::flags::Flag;
 use crate::terminal;
@@ -40,8 +41,9 @@ pub(crate) const COMMAND: Command = Command {
     name: "test",
     arguments: "<test files or folders, or one rule>",
     about: "Runs the tests of rules, or runs a rule on past data.\n\
-            Folders are checked, and searched for *.test.yaml files. With -since, it takes one rule:\n\
-            a script, a task file or the ID of a task. It shows what that would have sent.\n\
+            Folders are checked, and searched for *.test.yaml files. These can also test Kubernetes resources.\n\
+            With -since, it takes one rule: a script, a task file or the ID of a task. It shows what that\n\
+            would have sent.\n\
             To compare two thresholds: kapacitor test cpu-high -since 7d -var idle=5",
     flags: &[
         Flag::value("junit", "FILE", "test files: also write a JUnit report"),
@@ -71,7 +73,7 @@ async fn run(call: Call) -> CommandResult {
     let is_backtest = of_rules.iter().any(|flag| call.line.flag(flag).is_some());
     let is_rule = |name: &&String| {
         let path = Path::new(name);
-        let is_definition = folder::is_script(path) || folder::locate(path).is_some();
+        let is_definition = folder::is_script(path) || has_definitions(path);
         !suites::is_test(path) && (is_definition || (is_backtest && !path.is_dir()))
     };
     if let Some(rule) = paths.iter().find(is_rule) {
@@ -136,9 +138,8 @@ async fn run_all(call: &Call) -> Result<TestRun, Failure> {
     let began = SystemTime::now();
     let mut suites = Suites::default();
     let files = suites::find(paths)?;
-    let folders = paths.iter().map(Path::new).filter(|path| path.is_dir());
-    let mut outcomes: Vec<Outcome> =
-        folders.flat_map(|folder| suites.check_definitions(folder)).collect();
+    let folders = paths.iter().map(PathBuf::from).filter(|path| path.is_dir());
+    let mut outcomes = suites.check_definitions(folders.collect());
     for file in &files {
         suites.fetch_task(call, file).await?;
         outcomes.extend(suites.run(file));

@@ -97,7 +97,7 @@ async fn plan(call: &Call, name: &str) -> Result<Vec<(String, Script)>, Failure>
 /// Reads or fetches a rule, and applies `-vars` and `-dbrp`.
 async fn open(call: &Call, name: &str) -> Result<Subject, Failure> {
     let mut subject = match Origin::of(name) {
-        Origin::File(path) => Subject::read(path)?,
+        Origin::File(path) => Subject::read(path, None, &[])?,
         Origin::Running(id) => Subject::fetch(call, id).await?,
     };
     if let Some(name) = call.value("vars") {

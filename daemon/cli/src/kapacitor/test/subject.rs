@@ -1,4 +1,5 @@
-//! The rule that a test or a backtest runs: a script, a task file, or a task of the member.
+//! The rule that a test or a backtest runs: a script, a task file, a Kubernetes resource, or a task
+//! of the member.
 
 use std::path::{Path, PathBuf};
 
@@ -9,6 +10,7 @@ use super::script::Script;
 use crate::command::{Call, Failure};
 use crate::file;
 use crate::kapacitor::check::{error_position, read_template};
+use crate::kapacitor::manifest::{self, Resource, TASK, TEMPLATE};
 use crate::kapacitor::{error_excerpt, find_files};
 
 /// What a name on the command line or in a test file stands for.
@@ -38,12 +40,14 @@ pub(super) struct Subject {
     pub(super) name: String,
     /// The file of the script, if a task file names a template.
     pub(super) template: Option<PathBuf>,
+    /// The resource that holds the script, if any.
+    pub(super) holder: Option<Resource>,
 }
 
 impl Subject {
     /// A task of a member. Its values for the vars of an earlier script are dropped.
     pub(super) fn of_task(id: &str, rule: Rule) -> Self {
-        Self { id: id.to_owned(), rule, name: format!("task {id}"), template: None }
+        Self { id: id.to_owned(), rule, name: format!("task {id}"), template: None, holder: None }
             .without_unknown_vars()
     }
 
@@ -54,7 +58,35 @@ impl Subject {
         }
     }
 
-    pub(super) fn read(path: &Path) -> Result<Self, String> {
+    /// In a file of resources, `wanted` chooses one by its name. Its template may also be in or
+    /// below the folder of the file, or one of `folders`.
+    pub(super) fn read(
+        path: &Path,
+        wanted: Option<&str>,
+        folders: &[PathBuf],
+    ) -> Result<Self, String> {
+        let Some(mut known) = manifest::read(path)? else { return Self::read_file(path) };
+        let name = find_files::shown(path);
+        let resource = choose(&known, wanted).map_err(|why| format!("{name} {why}"))?.clone();
+        resource.validate()?;
+        if resource.script_holder(&known).is_err() {
+            let beside = Path::new(".").join(path).with_file_name("");
+            for dir in [&beside].into_iter().chain(folders) {
+                let files = folder::walk(dir, dir, &manifest::has_rules);
+                known.extend(manifest::resources_in(files.into_iter().flatten()));
+            }
+        }
+        let holder = resource.script_holder(&known)?;
+        Ok(Self {
+            id: resource.name().to_owned(),
+            rule: resource.rule(holder),
+            name,
+            template: Some(holder.path().to_owned()),
+            holder: Some(holder.clone()),
+        })
+    }
+
+    fn read_file(path: &Path) -> Result<Self, String> {
         let name = find_files::shown(path);
         let root = folder::locate(path).map(|(root, _)| root);
         match &root {
@@ -64,7 +96,7 @@ impl Subject {
             None if folder::is_script(path) => file::require_extension(path, &["tick"])?,
             None => {
                 return Err(format!(
-                    "{name}: expected a .tick file, or a task file in a folder named {TASKS}"
+                    "{name}: expected a .tick file, Kubernetes resources, or a task file in a folder named {TASKS}"
                 ));
             }
         }
@@ -78,12 +110,15 @@ impl Subject {
             rule.script = script;
             template = Some(path);
         }
-        Ok(Self { id: task.id, rule, name, template })
+        Ok(Self { id: task.id, rule, name, template, holder: None })
     }
 
     pub(super) fn plan(&self) -> Result<Script, String> {
         let Rule { script, vars, dbrps } = &self.rule;
         Script::plan(&self.id, script, vars, dbrps).map_err(|error| {
+            if let Some(holder) = self.holder.as_ref().filter(|_| error.line > 0) {
+                return holder.script_error(&error);
+            }
             let template =
                 self.template.as_deref().filter(|_| error.line > 0).map(find_files::shown);
             error_excerpt::describe(template.as_ref().unwrap_or(&self.name), script, &error)
@@ -97,5 +132,23 @@ impl Subject {
             self.rule.vars.retain(|name, _| declared.iter().any(|var| *var.name == **name));
         }
         self
+    }
+}
+
+/// Chooses among the tasks of a file, or among its templates if it has no tasks. The error
+/// continues a sentence that begins with the name of the file.
+fn choose<'a>(resources: &'a [Resource], wanted: Option<&str>) -> Result<&'a Resource, String> {
+    let has_tasks = resources.iter().any(|resource| resource.kind() == TASK);
+    let kind = if has_tasks { TASK } else { TEMPLATE };
+    let all: Vec<_> = resources.iter().filter(|resource| resource.kind() == kind).collect();
+    let names = all.iter().map(|resource| resource.name()).collect::<Vec<_>>().join(", ");
+    match (&all[..], wanted) {
+        ([], _) => Err(format!("has no {TASK} or {TEMPLATE}")),
+        ([only], None) => Ok(only),
+        (_, None) => Err(format!("has {names}: choose one with `task: NAME` in a test file")),
+        (_, Some(name)) => {
+            let found = all.iter().copied().find(|resource| resource.name() == name);
+            found.ok_or_else(|| format!("has no {kind} {name}, only {names}"))
+        }
     }
 }

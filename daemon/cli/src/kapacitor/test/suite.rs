@@ -25,10 +25,10 @@ use crate::kapacitor::dbrp;
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields, expecting = "keys such as `script:` and `tests:`")]
 pub(super) struct Suite {
-    /// A script or a task file, relative to the test file.
+    /// A script, a task file or a file of resources, relative to the test file.
     pub(super) script: Option<PathBuf>,
-    /// With `script`, the id that its task gets. Otherwise a task file, or the id of a running
-    /// task.
+    /// With `script`, the id that its task gets, or the name of one of its resources. Otherwise a
+    /// task file, or the id of a running task.
     pub(super) task: Option<String>,
     /// The database and retention policy of the points, if the script declares none.
     #[serde(default, deserialize_with = "read_dbrp")]

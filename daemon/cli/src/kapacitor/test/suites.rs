@@ -29,6 +29,8 @@ pub(super) struct Suites {
     read: BTreeSet<PathBuf>,
     /// The tasks of the member that test files name.
     running: BTreeMap<String, Subject>,
+    /// The folders on the command line, in which resources find their templates.
+    folders: Vec<PathBuf>,
 }
 
 /// A parsed test file with its handlers.
@@ -53,7 +55,7 @@ fn handler_files(path: PathBuf) -> Result<Vec<PathBuf>, String> {
         return Ok(vec![path]);
     }
     let root = path.parent().filter(|parent| parent.is_dir()).unwrap_or(&path);
-    let files = walk(root, &path, &|file| takes(HANDLERS, file));
+    let files = walk(root, &path, &|file| takes(HANDLERS, file) && !is_test(file));
     if files.is_empty() {
         return Err(format!("{} contains no handlers", path.display()));
     }
@@ -73,9 +75,10 @@ impl Suites {
         Ok(())
     }
 
-    /// Returns a failure for each definition in a folder that `kapacitor check` would refuse.
-    pub(super) fn check_definitions(&mut self, folder: &Path) -> Vec<Outcome> {
-        let checked = definitions_in(folder);
+    /// Returns a failure for each definition in the folders that `kapacitor check` would refuse.
+    pub(super) fn check_definitions(&mut self, folders: Vec<PathBuf>) -> Vec<Outcome> {
+        let checked = definitions_in(&folders);
+        self.folders = folders;
         self.read.extend(checked.iter().map(|(path, _)| path.clone()));
         let failure = |(path, result): (PathBuf, Result<(), String>)| {
             let file = find_files::shown(&path);
@@ -151,7 +154,8 @@ impl Suites {
         let mut subject = match suite.origin() {
             Origin::File(path) => {
                 self.read.insert(folder.join(path));
-                Subject::read(&folder.join(path))?
+                let wanted = suite.task.as_deref().filter(|_| suite.script.is_some());
+                Subject::read(&folder.join(path), wanted, &self.folders)?
             }
             Origin::Running(id) => {
                 self.running.get(id).cloned().ok_or("the file has changed: run the tests again")?
