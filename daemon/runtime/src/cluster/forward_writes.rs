@@ -10,7 +10,7 @@ use host::system::clock;
 use member::Callee;
 use model::MemberId;
 use parking_lot::Mutex;
-use rpc::{Call, Request, Write};
+use rpc::{Call, Refusal, Request, Write};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::task::JoinSet;
 
@@ -35,6 +35,10 @@ pub struct Forwarder {
     missed: Arc<Mutex<Missed>>,
 }
 
+/// Another member has refused a write, because this one has been removed from the cluster.
+#[derive(Debug, PartialEq, Eq)]
+pub struct Removed;
+
 /// Points that other members did not accept.
 #[derive(Default)]
 struct Missed {
@@ -57,8 +61,14 @@ impl Forwarder {
         self.member.look(others).await
     }
 
-    /// Returns once every member that is up has accepted or missed the write.
-    pub async fn forward(&self, others: Vec<Callee>, write: Write, points: usize) {
+    /// Returns once every member that is up has accepted or missed the write. Fails if this member
+    /// has been removed without knowing it yet: the writer must then repeat the write elsewhere.
+    pub async fn forward(
+        &self,
+        others: Vec<Callee>,
+        write: Write,
+        points: usize,
+    ) -> Result<(), Removed> {
         let mut calls = JoinSet::new();
         for callee in others {
             if callee.is_up {
@@ -66,14 +76,19 @@ impl Forwarder {
             } else if let Some(permit) = self.permit_for_down(callee.member, &write) {
                 let sending = self.clone().send(callee, write.clone(), points);
                 tokio::spawn(async move {
-                    sending.await;
+                    let _ = sending.await;
                     drop(permit);
                 });
             } else {
                 self.miss(&callee, points, "it is down");
             }
         }
-        while calls.join_next().await.is_some() {}
+
+        let mut result = Ok(());
+        while let Some(call) = calls.join_next().await {
+            result = result.and(call.unwrap_or(Ok(())));
+        }
+        result
     }
 
     fn permit_for_down(&self, member: MemberId, write: &Write) -> Option<OwnedSemaphorePermit> {
@@ -84,14 +99,16 @@ impl Forwarder {
         self.unawaited.clone().try_acquire_many_owned(bytes).ok()
     }
 
-    async fn send(self, callee: Callee, write: Write, points: usize) {
+    async fn send(self, callee: Callee, write: Write, points: usize) -> Result<(), Removed> {
         let Callee { address, header, .. } = &callee;
         let request = Request::Write(write);
         match self.caller.call(address, header, &request, Call::Write.deadline()).await {
             Ok(Ok(_)) => {}
+            Ok(Err(Refusal::Removed { .. })) => return Err(Removed),
             Ok(Err(refusal)) => self.miss(&callee, points, &refusal.to_string()),
             Err(error) => self.miss(&callee, points, &error.to_string()),
         }
+        Ok(())
     }
 
     fn miss(&self, callee: &Callee, points: usize, problem: &str) {
@@ -152,7 +169,7 @@ mod tests {
             lines: "m f=1\nm f=2".into(),
         };
         let forwarded = forwarder.forward(vec![callee(2, true), callee(3, false)], write, 2);
-        tokio::time::timeout(DEADLINE, forwarded).await.expect("it gives up");
+        assert_eq!(tokio::time::timeout(DEADLINE, forwarded).await.expect("it gives up"), Ok(()));
         assert_eq!(forwarder.missed(), BTreeMap::from([(member(2), 2), (member(3), 2)]));
     }
 }

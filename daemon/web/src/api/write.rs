@@ -86,7 +86,8 @@ async fn write_to_all(app: &App, write: Write) -> ApiResult<Written> {
     let copies = app.bodies.reserve(write.lines.len() * others.len());
     let _copies = copies.ok_or_else(|| ApiError::unavailable(OVERLOADED))?;
     let written = take(&app.bodies, &app.ingest, WriteKind::Cluster, write.clone()).await?;
-    app.forwarder.forward(others, write, written.points).await;
+    let forwarded = app.forwarder.forward(others, write, written.points).await;
+    forwarded.map_err(|_| ApiError::unavailable(REMOVED))?;
     Ok(written)
 }
 

@@ -1,9 +1,10 @@
 //! Paused members, and peers that never respond.
 
-use std::net::TcpListener;
+use std::io::{Read as _, Write as _};
+use std::net::{TcpListener, TcpStream};
 use std::time::{Duration, Instant};
 
-use e2e::cluster::{cluster, cluster_of, everyone_lists};
+use e2e::cluster::{cluster, cluster_of, everyone_lists, has_status};
 use e2e::{Events, Load, Receiver, until};
 use rustix::process::Signal;
 
@@ -44,6 +45,27 @@ fn a_member_paused_for_half_a_minute_duplicates_only_what_was_in_flight() {
     received_once(&receiver, after..events.next());
     states_are_equal(&all(&members), TOPICS);
     println!("{twice} of {} events were sent twice", after - before);
+}
+
+/// The write waits in the socket, so it races with the news of the removal.
+#[test]
+fn a_member_that_was_removed_while_paused_accepts_no_write_for_the_cluster() {
+    let mut members = cluster(3);
+    let id = members[2].id();
+    members[2].signal(Signal::STOP);
+    has_status(&members[0], &members[2], "failed");
+    let said = members[0].ctl(&["member", "remove", &id]);
+    assert_eq!(said.code, Some(0), "{}", said.err);
+    everyone_lists(&[&members[0], &members[1]], 2);
+
+    let request = "POST /cluster/write?db=d HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\
+                   Content-Length: 5\r\n\r\nm v=1";
+    let mut writer = TcpStream::connect(members[2].http()).expect("it listens");
+    writer.write_all(request.as_bytes()).expect("the kernel takes it");
+    members[2].signal(Signal::CONT);
+    let mut response = String::new();
+    writer.read_to_string(&mut response).expect("a response");
+    assert!(response.starts_with("HTTP/1.1 503"), "{response}");
 }
 
 #[test]
