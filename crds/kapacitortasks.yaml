@@ -94,7 +94,7 @@ spec:
             nullable: true
             properties:
               conditions:
-                description: Accepted, Ready, Reconciling and Stalled.
+                description: Accepted, Ready, Reconciling, Stalled and DeliveryFailing.
                 items:
                   description: Condition contains details for one aspect of the current state of this API Resource.
                   properties:

@@ -11,12 +11,14 @@
 pub mod build;
 pub mod desired;
 mod helm_test;
+mod influxdbs;
 mod membership;
 mod memory;
 mod objects;
 mod owner;
 mod pod;
 mod progress;
+mod rolling_update;
 mod snapshot;
 mod start_inputs;
 mod status;
@@ -45,6 +47,7 @@ use crate::definitions::Selection;
 use crate::name::{self, Names};
 use crate::reason::{Outcome, Reason, failed_to};
 use desired::Desired;
+use influxdbs::Reached;
 use memory::{Memories, Memory};
 use snapshot::Snapshot;
 use subscriptions::Subscriptions;
@@ -130,16 +133,16 @@ impl Reconciler<'_> {
         }
 
         let snapshot = Snapshot::read(self.context, &self.cluster).await?;
+        let mut subscriptions = Subscriptions::of(&self.cluster, &snapshot);
         let outcome = if is_deleted {
             self.stop_pods(&snapshot).await
         } else if is_paused {
             Ok(Reason::Paused.because("spec.paused is set, so the operator changes nothing"))
         } else {
-            Box::pin(self.converge(&snapshot)).await
+            Box::pin(self.converge(&snapshot, &mut subscriptions.reached)).await
         };
         let mut outcome = outcome.unwrap_or_else(|outcome| outcome);
 
-        let mut subscriptions = Subscriptions::of(&self.cluster, &snapshot);
         if !is_paused {
             self.drop_subscriptions(&snapshot, &outcome, &mut subscriptions).await;
         }
@@ -155,7 +158,11 @@ impl Reconciler<'_> {
     }
 
     /// Takes the next steps towards the spec.
-    async fn converge(&self, snapshot: &Snapshot) -> Result<Outcome, Outcome> {
+    async fn converge(
+        &self,
+        snapshot: &Snapshot,
+        reached: &mut Reached,
+    ) -> Result<Outcome, Outcome> {
         let options = &self.context.options;
         let desired = Desired::of(&self.cluster, &options.image, options.allow_unsafe_pods)
             .map_err(|invalid| Reason::InvalidSpec.because(invalid.to_string()))?;
@@ -163,15 +170,19 @@ impl Reconciler<'_> {
             self.context.is_openshift().await.map_err(failed_to("list the API groups"))?;
         let desired = Desired { is_on_openshift, ..desired };
         let objects = self.apply_objects(&desired, snapshot).await?;
+        self.announce_rolling_update(snapshot).await;
+        self.replace_waiting_claims(snapshot).await?;
         self.restart_stuck_pods(snapshot).await?;
         self.change_membership(snapshot).await?;
         snapshot.check_progress()?;
         self.reconcile_claims(snapshot).await?;
         // The PodMonitor comes last, since members work without it.
         self.apply_optional(objects.pod_monitor, "Prometheus Operator", "podMonitors").await?;
-        let mistake = Selection::of(&self.cluster, options).mistake;
-        Ok(mistake
-            .map_or_else(|| snapshot.settled(), |mistake| Reason::InvalidSpec.because(mistake)))
+        if let Some(mistake) = Selection::of(&self.cluster, options).mistake {
+            return Err(Reason::InvalidSpec.because(mistake));
+        }
+        influxdbs::check(&self.cluster, snapshot, reached).await?;
+        Ok(snapshot.settled())
     }
 
     /// Adds or removes the operator's finalizer, and keeps all others.

@@ -20,7 +20,7 @@ mod sync;
 #[cfg(test)]
 mod tests;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use futures::FutureExt as _;
@@ -144,6 +144,14 @@ impl Shared {
             && [&self.templates, &self.tasks, &self.handlers]
                 .iter()
                 .all(|cache| cache.is_complete())
+    }
+
+    /// The namespaces in which a list of tasks, templates or handlers is missing.
+    fn unreadable_namespaces(&self) -> BTreeSet<String> {
+        [&self.templates, &self.tasks, &self.handlers]
+            .into_iter()
+            .flat_map(Cache::forbidden)
+            .collect()
     }
 
     fn definitions(&self) -> Vec<Arc<Definition>> {

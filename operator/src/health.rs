@@ -1,5 +1,5 @@
 //! The operator's `/healthz`, `/readyz` and `/metrics`. It is ready if it can list
-//! KapacitorClusters.
+//! KapacitorClusters in any of its namespaces: one that has been deleted must not stop the others.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -33,8 +33,14 @@ impl Health {
     /// Keeps the readiness up to date.
     pub(crate) async fn monitor(&self, context: &Context) -> ! {
         loop {
-            let result = check_crd(context).await.inspect_err(|error| tracing::warn!("{error}"));
-            context.metrics.crd_missing.set(result.is_err().into());
+            let errors = list_errors(context).await;
+            for error in &errors {
+                tracing::warn!("{error}");
+            }
+            context.metrics.crd_missing.set((!errors.is_empty()).into());
+
+            let has_any_namespace = errors.len() < context.scopes().count();
+            let result = if has_any_namespace { Ok(()) } else { Err(errors.join("; ")) };
             let interval = if result.is_ok() { WHILE_READY } else { WHILE_MISSING };
             let _ = self.0.send_replace(result);
             tokio::time::sleep(interval).await;
@@ -65,12 +71,21 @@ impl Health {
     }
 }
 
-/// Checks that the CRD exists and can be listed in all watched namespaces.
-pub(crate) async fn check_crd(context: &Context) -> Result<(), String> {
-    for namespace in context.scopes() {
-        let clusters = context.scoped_api::<KapacitorCluster>(namespace);
-        let listed = clusters.list_metadata(&ListParams::default().limit(1)).await;
-        listed.map_err(|error| format!("cannot list kapacitorclusters.kapacitor.dev: {error}"))?;
+/// Returns an error for each watched namespace in which KapacitorClusters cannot be listed.
+pub(crate) async fn list_errors(context: &Context) -> Vec<String> {
+    let mut errors = Vec::new();
+    for scope in context.scopes() {
+        let clusters = context.scoped_api::<KapacitorCluster>(scope);
+        let Err(error) = clusters.list_metadata(&ListParams::default().limit(1)).await else {
+            continue;
+        };
+        errors.push(match (scope, &error) {
+            (Some(namespace), kube::Error::Api(status)) if status.code == 403 => format!(
+                "the operator has no Role in namespace {namespace}: if that has been deleted, \
+                 remove it from watchNamespaces; otherwise upgrade the operator's chart"
+            ),
+            _ => format!("cannot list kapacitorclusters.kapacitor.dev: {error}"),
+        });
     }
-    Ok(())
+    errors
 }

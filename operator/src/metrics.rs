@@ -44,7 +44,10 @@ impl Default for Metrics {
         let counter = |name, help| register(&registry, IntCounter::with_opts(opts(name, help)));
         let build = opts("build_info", "Version of the operator; always 1.");
         gauge(build.const_label("version", env!("CARGO_PKG_VERSION"))).set(1);
-        let crd_missing = opts("crd_missing", "1 if the CRD is missing or cannot be listed.");
+        let crd_missing = opts(
+            "crd_missing",
+            "1 if the CRD is missing, or cannot be listed in a watched namespace.",
+        );
         let reconciliations =
             opts("reconciliations_total", "Reconciliations; outcome: ok or error.");
         let duration = opts("reconcile_duration_seconds", "Duration of reconciliations.");
@@ -124,7 +127,10 @@ fn cluster_metrics(clusters: &[Arc<KapacitorCluster>]) -> Registry {
 
 fn definition_metrics(definitions: &[DefinitionReadiness]) -> Registry {
     let registry = Registry::new();
-    let ready = opts("definition_ready", "1 if a task, template or handler is Ready, 0 if not.");
+    let ready = opts(
+        "definition_ready",
+        "1 if a task, template or handler is Ready and its deliveries do not fail, 0 if not.",
+    );
     let ready =
         register(&registry, IntGaugeVec::new(ready, &["kind", "namespace", "name", "reason"]));
     for DefinitionReadiness { kind, namespace, name, reason, is_ready } in definitions {

@@ -12,6 +12,7 @@ pub enum Reason {
     Scaling,
     Updating,
     WaitingForMembers,
+    WaitingForInfluxDB,
     Deleting,
     ReconcileFailed,
     InvalidSpec,
@@ -40,6 +41,7 @@ impl Reason {
             Self::Scaling
             | Self::Updating
             | Self::WaitingForMembers
+            | Self::WaitingForInfluxDB
             | Self::Deleting
             | Self::ReconcileFailed => Phase::Reconciling,
             Self::InvalidSpec

@@ -55,18 +55,20 @@ spec:
                     default: 10s
                     description: Time a member gets to deliver an event before the next in line does. From 100ms to 1h.
                     maxLength: 20
-                    pattern: ^([0-9]+(\.[0-9]+)?(ms|s|m|h))+$
                     type: string
                     x-kubernetes-validations:
+                    - message: must be a duration with the units ms, s, m or h, such as 30s or 1h30m
+                      rule: self.matches('^([0-9]+(\\.[0-9]+)?(ms|s|m|h))+$')
                     - message: alert.delayPerMember must be from 100ms to 1h
                       rule: duration(self) >= duration('100ms') && duration(self) <= duration('1h')
                   fullSyncInterval:
                     default: 5m0s
                     description: Time between full comparisons of the state of topics with the other members. From 1s to 24h.
                     maxLength: 20
-                    pattern: ^([0-9]+(\.[0-9]+)?(ms|s|m|h))+$
                     type: string
                     x-kubernetes-validations:
+                    - message: must be a duration with the units ms, s, m or h, such as 30s or 1h30m
+                      rule: self.matches('^([0-9]+(\\.[0-9]+)?(ms|s|m|h))+$')
                     - message: alert.fullSyncInterval must be from 1s to 24h
                       rule: duration(self) >= duration('1s') && duration(self) <= duration('24h')
                   redundancy:
@@ -93,9 +95,10 @@ spec:
                     default: 0s
                     description: Time between gossip messages; 0s means 200ms. From 20ms to 1m.
                     maxLength: 20
-                    pattern: ^([0-9]+(\.[0-9]+)?(ms|s|m|h))+$
                     type: string
                     x-kubernetes-validations:
+                    - message: must be a duration with the units ms, s, m or h, such as 30s or 1h30m
+                      rule: self.matches('^([0-9]+(\\.[0-9]+)?(ms|s|m|h))+$')
                     - message: cluster.gossipInterval must be 0s, or from 20ms to 1m
                       rule: duration(self) == duration('0s') || (duration(self) >= duration('20ms') && duration(self) <= duration('1m'))
                   gossipMembers:
@@ -109,9 +112,10 @@ spec:
                     default: 0s
                     description: Time between full exchanges of state with one other member; 0s means 30s. From 1s to 1h.
                     maxLength: 20
-                    pattern: ^([0-9]+(\.[0-9]+)?(ms|s|m|h))+$
                     type: string
                     x-kubernetes-validations:
+                    - message: must be a duration with the units ms, s, m or h, such as 30s or 1h30m
+                      rule: self.matches('^([0-9]+(\\.[0-9]+)?(ms|s|m|h))+$')
                     - message: cluster.gossipSyncInterval must be 0s, or from 1s to 1h
                       rule: duration(self) == duration('0s') || (duration(self) >= duration('1s') && duration(self) <= duration('1h'))
                   keysSecretRef:
@@ -122,14 +126,18 @@ spec:
                         description: Key in it.
                         maxLength: 253
                         minLength: 1
-                        pattern: ^[-._a-zA-Z0-9]+$
                         type: string
+                        x-kubernetes-validations:
+                        - message: must have only letters, digits, -, _ and .
+                          rule: self.matches('^[-._a-zA-Z0-9]+$')
                       name:
                         description: Name of the Secret.
                         maxLength: 253
                         minLength: 1
-                        pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
                         type: string
+                        x-kubernetes-validations:
+                        - message: must have only a-z, 0-9, - and ., and begin and end with a letter or digit
+                          rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
                     required:
                     - key
                     - name
@@ -146,8 +154,10 @@ spec:
                 default: cluster.local
                 description: The cluster's DNS domain, for the members' host names. It must not change later.
                 maxLength: 100
-                pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
                 type: string
+                x-kubernetes-validations:
+                - message: must have only a-z, 0-9, - and ., and begin and end with a letter or digit
+                  rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
               env:
                 description: Environment variables of the members, such as KAPACITOR_SECTION_OPTION with a value from a Secret. Variables that the operator sets are rejected.
                 items:
@@ -274,9 +284,10 @@ spec:
                     description: 'Address to use in subscriptions instead of the pod''s host name: `host` or `host:port`, such as `kap-{ordinal}.example.com:{port}`. {ordinal} is the number of the pod, {name} its name, and {port} 9092. It must differ between members.'
                     maxLength: 253
                     nullable: true
-                    pattern: ^([-a-zA-Z0-9._]|\{ordinal\}|\{name\})+(:(\{port\}|[0-9]*(\{ordinal\})?[0-9]*))?$
                     type: string
                     x-kubernetes-validations:
+                    - message: must be a host or host:port without http://, such as kap-{ordinal}.example.com:{port}; the host may have {ordinal} and {name}
+                      rule: self.matches('^([-a-zA-Z0-9._]|\\{ordinal\\}|\\{name\\})+(:(\\{port\\}|[0-9]*(\\{ordinal\\})?[0-9]*))?$')
                     - message: 'external.addressTemplate must differ between members: use {ordinal} or {name}'
                       rule: self.contains('{ordinal}') || self.contains('{name}')
                 type: object
@@ -284,8 +295,10 @@ spec:
                 description: The address at which people open the status page, such as `https://kapacitor.example.com`. Silences and acknowledgements work under that name, and messages link to it.
                 maxLength: 512
                 nullable: true
-                pattern: ^https?://[a-z0-9]([-a-z0-9.]*[a-z0-9])?(:[0-9]{1,5})?(/[-._~a-zA-Z0-9/]*)?$
                 type: string
+                x-kubernetes-validations:
+                - message: must be a URL with http:// or https://, a host in lower case, and no login or query, such as https://kapacitor.example.com
+                  rule: self.matches('^https?://[a-z0-9]([-a-z0-9.]*[a-z0-9])?(:[0-9]{1,5})?(/[-._~a-zA-Z0-9/]*)?$')
               extraConfig:
                 description: Additional options of kapacitor.conf, as TOML. Options that the operator sets (host name, data directory, addresses, admin keys, InfluxDBs) are rejected. Do not put secrets here.
                 maxLength: 65536
@@ -303,8 +316,10 @@ spec:
                         description: Its name.
                         maxLength: 253
                         minLength: 1
-                        pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
                         type: string
+                        x-kubernetes-validations:
+                        - message: must have only a-z, 0-9, - and ., and begin and end with a letter or digit
+                          rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
                     required:
                     - name
                     type: object
@@ -321,14 +336,18 @@ spec:
                         description: 'Key in it: a YAML list of users, each with `name`, `password` or `password-hash` (bcrypt), `type` (normal or admin) and `permissions` (none, read, silence, api, config_api, write_points, all).'
                         maxLength: 253
                         minLength: 1
-                        pattern: ^[-._a-zA-Z0-9]+$
                         type: string
+                        x-kubernetes-validations:
+                        - message: must have only letters, digits, -, _ and .
+                          rule: self.matches('^[-._a-zA-Z0-9]+$')
                       name:
                         description: Name of the Secret.
                         maxLength: 253
                         minLength: 1
-                        pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
                         type: string
+                        x-kubernetes-validations:
+                        - message: must have only a-z, 0-9, - and ., and begin and end with a letter or digit
+                          rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
                     required:
                     - name
                     type: object
@@ -342,9 +361,12 @@ spec:
                 properties:
                   digest:
                     description: 'Digest, in place of a tag: sha256: and 64 hexadecimal digits.'
+                    maxLength: 100
                     nullable: true
-                    pattern: ^sha256:[0-9a-f]{64}$
                     type: string
+                    x-kubernetes-validations:
+                    - message: 'must be sha256: and 64 hexadecimal digits in lower case'
+                      rule: self.matches('^sha256:[0-9a-f]{64}$')
                   pullPolicy:
                     default: IfNotPresent
                     description: 'When to pull: Always, IfNotPresent or Never.'
@@ -357,13 +379,18 @@ spec:
                     description: Registry and name, without tag.
                     maxLength: 255
                     nullable: true
-                    pattern: ^[a-z0-9][-a-zA-Z0-9._/:]*$
                     type: string
+                    x-kubernetes-validations:
+                    - message: must be the name of an image without tag or digest, such as registry.example.com/kapacitord
+                      rule: self.matches('^[a-z0-9][-a-zA-Z0-9._/:]*$')
                   tag:
                     description: Tag; by default the operator's version.
+                    maxLength: 128
                     nullable: true
-                    pattern: ^[a-zA-Z0-9_][-a-zA-Z0-9._]{0,127}$
                     type: string
+                    x-kubernetes-validations:
+                    - message: must be only the tag, such as 1.2.3; see also image.repository and image.digest
+                      rule: self.matches('^[a-zA-Z0-9_][-a-zA-Z0-9._]{0,127}$')
                 type: object
                 x-kubernetes-validations:
                 - message: image.tag and image.digest exclude each other
@@ -377,8 +404,10 @@ spec:
                       description: Its name.
                       maxLength: 253
                       minLength: 1
-                      pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
                       type: string
+                      x-kubernetes-validations:
+                      - message: must have only a-z, 0-9, - and ., and begin and end with a letter or digit
+                        rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
                   required:
                   - name
                   type: object
@@ -399,9 +428,10 @@ spec:
                           default: 5m
                           description: How long BestEffort tries. More than 0s, at most 24h.
                           maxLength: 20
-                          pattern: ^([0-9]+(\.[0-9]+)?(ms|s|m|h))+$
                           type: string
                           x-kubernetes-validations:
+                          - message: must be a duration with the units ms, s, m or h, such as 30s or 1h30m
+                            rule: self.matches('^([0-9]+(\\.[0-9]+)?(ms|s|m|h))+$')
                           - message: cleanup.deadline must be more than 0s, at most 24h
                             rule: duration(self) > duration('0s') && duration(self) <= duration('24h')
                         policy:
@@ -421,8 +451,10 @@ spec:
                           description: Its name.
                           maxLength: 253
                           minLength: 1
-                          pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
                           type: string
+                          x-kubernetes-validations:
+                          - message: must have only a-z, 0-9, - and ., and begin and end with a letter or digit
+                            rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
                       required:
                       - name
                       type: object
@@ -449,8 +481,10 @@ spec:
                     name:
                       description: Name used in scripts.
                       maxLength: 100
-                      pattern: ^[-._a-zA-Z0-9]+$
                       type: string
+                      x-kubernetes-validations:
+                      - message: must have only letters, digits, -, _ and .
+                        rule: self.matches('^[-._a-zA-Z0-9]+$')
                     namespaces:
                       description: Other namespaces whose tasks query and write only through this entry, so that InfluxDB decides by its login what they may do. `*` stands for all that no entry names. Members do not subscribe through such an entry.
                       items:
@@ -487,9 +521,10 @@ spec:
                       default: 1m
                       description: Time between checks for new databases and missing subscriptions; 0s means 1m.
                       maxLength: 20
-                      pattern: ^([0-9]+(\.[0-9]+)?(ms|s|m|h))+$
                       type: string
                       x-kubernetes-validations:
+                      - message: must be a duration with the units ms, s, m or h, such as 30s or 1h30m
+                        rule: self.matches('^([0-9]+(\\.[0-9]+)?(ms|s|m|h))+$')
                       - message: subscriptionsSyncInterval must be 0s, or from 1s to 24h
                         rule: duration(self) == duration('0s') || (duration(self) >= duration('1s') && duration(self) <= duration('24h'))
                     tls:
@@ -505,8 +540,10 @@ spec:
                               description: Its name.
                               maxLength: 253
                               minLength: 1
-                              pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
                               type: string
+                              x-kubernetes-validations:
+                              - message: must have only a-z, 0-9, - and ., and begin and end with a letter or digit
+                                rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
                           required:
                           - name
                           type: object
@@ -518,8 +555,10 @@ spec:
                               description: Its name.
                               maxLength: 253
                               minLength: 1
-                              pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
                               type: string
+                              x-kubernetes-validations:
+                              - message: must have only a-z, 0-9, - and ., and begin and end with a letter or digit
+                                rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
                           required:
                           - name
                           type: object
@@ -532,8 +571,10 @@ spec:
                       description: URLs; the next is used when one fails. Each starts with http:// or https://. Do not include a user or password.
                       items:
                         maxLength: 500
-                        pattern: ^https?://[!#-\[\]-~]+$
                         type: string
+                        x-kubernetes-validations:
+                        - message: must be a URL with http:// or https:// and without spaces or quotes, such as http://influxdb:8086
+                          rule: self.matches('^https?://[!#-\\[\\]-~]+$')
                       maxItems: 16
                       minItems: 1
                       type: array
@@ -563,8 +604,10 @@ spec:
                           description: Its name.
                           maxLength: 253
                           minLength: 1
-                          pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
                           type: string
+                          x-kubernetes-validations:
+                          - message: must have only a-z, 0-9, - and ., and begin and end with a letter or digit
+                            rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
                       required:
                       - name
                       type: object
@@ -602,9 +645,10 @@ spec:
                         default: 30s
                         description: Time between scrapes.
                         maxLength: 20
-                        pattern: ^([0-9]+(\.[0-9]+)?(ms|s|m|h))+$
                         type: string
                         x-kubernetes-validations:
+                        - message: must be a duration with the units ms, s, m or h, such as 30s or 1h30m
+                          rule: self.matches('^([0-9]+(\\.[0-9]+)?(ms|s|m|h))+$')
                         - message: podMonitor.interval must be from 1s to 24h
                           rule: duration(self) >= duration('1s') && duration(self) <= duration('24h')
                       labels:
@@ -621,8 +665,10 @@ spec:
                             description: Its name.
                             maxLength: 253
                             minLength: 1
-                            pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
                             type: string
+                            x-kubernetes-validations:
+                            - message: must have only a-z, 0-9, - and ., and begin and end with a letter or digit
+                              rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
                         required:
                         - name
                         type: object
@@ -819,16 +865,16 @@ spec:
                 minimum: 0.0
                 type: integer
               resources:
-                default:
-                  requests:
-                    cpu: 50m
-                    memory: 64Mi
-                description: CPU and memory of each member.
+                default: {}
+                description: CPU and memory of each member. The requests are 50m of CPU and 64Mi of memory, unless you set another request or a lower limit.
                 properties:
                   limits:
                     additionalProperties:
                       pattern: ^([0-9]+(\.[0-9]*)?|\.[0-9]+)([KMGTPE]i|[mkMGTPE]|[eE][0-9]+)?$
                       x-kubernetes-int-or-string: true
+                      x-kubernetes-validations:
+                      - message: must be a size such as 256Mi or 1G, without a B
+                        rule: '!string(self).endsWith(''B'')'
                     description: Maximum resources of each member.
                     maxProperties: 16
                     type: object
@@ -836,6 +882,9 @@ spec:
                     additionalProperties:
                       pattern: ^([0-9]+(\.[0-9]*)?|\.[0-9]+)([KMGTPE]i|[mkMGTPE]|[eE][0-9]+)?$
                       x-kubernetes-int-or-string: true
+                      x-kubernetes-validations:
+                      - message: must be a size such as 256Mi or 1G, without a B
+                        rule: '!string(self).endsWith(''B'')'
                     description: Resources reserved for each member.
                     maxProperties: 16
                     type: object
@@ -912,15 +961,19 @@ spec:
                     default: 8Gi
                     description: Size of each member's volume. Volumes grow if the storage class has allowVolumeExpansion. They never shrink, so a smaller size applies only to new ones.
                     maxLength: 20
-                    pattern: ^[1-9][0-9]*(\.[0-9]+)?(Ki|Mi|Gi|Ti|Pi|k|M|G|T|P)?$
                     type: string
+                    x-kubernetes-validations:
+                    - message: must be a size such as 500Mi, 10Gi or 10G, without a B
+                      rule: self.matches('^[1-9][0-9]*(\\.[0-9]+)?(Ki|Mi|Gi|Ti|Pi|k|M|G|T|P)?$')
                   storageClassName:
-                    description: Storage class; by default the cluster's.
+                    description: Storage class; by default the cluster's. A change applies to new members, and to those that still wait for their first volume. Existing volumes keep their class.
                     maxLength: 253
                     minLength: 1
                     nullable: true
-                    pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
                     type: string
+                    x-kubernetes-validations:
+                    - message: must have only a-z, 0-9, - and ., and begin and end with a letter or digit
+                      rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
                   whenDeleted:
                     default: Retain
                     description: 'Policy for all volumes when the resource is deleted: Delete, or Retain, so that a new resource with the same name gets the same members.'
@@ -936,9 +989,6 @@ spec:
                     - Retain
                     type: string
                 type: object
-                x-kubernetes-validations:
-                - message: storage.storageClassName is immutable
-                  rule: has(self.storageClassName) == has(oldSelf.storageClassName) && (!has(self.storageClassName) || self.storageClassName == oldSelf.storageClassName)
               taskSelector:
                 description: Selects KapacitorTasks, KapacitorTemplates and KapacitorHandlers by their labels. Empty selects all.
                 nullable: true
@@ -983,14 +1033,18 @@ spec:
                         maxLength: 253
                         minLength: 1
                         nullable: true
-                        pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
                         type: string
+                        x-kubernetes-validations:
+                        - message: must have only a-z, 0-9, - and ., and begin and end with a letter or digit
+                          rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
                       secretName:
                         description: 'Secret of type kubernetes.io/tls: `tls.crt` and `tls.key`.'
                         maxLength: 253
                         minLength: 1
-                        pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
                         type: string
+                        x-kubernetes-validations:
+                        - message: must have only a-z, 0-9, - and ., and begin and end with a letter or digit
+                          rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
                     required:
                     - secretName
                     type: object
@@ -1006,21 +1060,27 @@ spec:
                             description: Its API group.
                             maxLength: 253
                             minLength: 1
-                            pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
                             type: string
+                            x-kubernetes-validations:
+                            - message: must have only a-z, 0-9, - and ., and begin and end with a letter or digit
+                              rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
                           kind:
                             default: Issuer
                             description: '`Issuer` (in the same namespace), `ClusterIssuer`, or the kind of an external issuer.'
                             maxLength: 63
                             minLength: 1
-                            pattern: ^[A-Za-z0-9]+$
                             type: string
+                            x-kubernetes-validations:
+                            - message: must be a kind, such as Issuer or ClusterIssuer
+                              rule: self.matches('^[A-Za-z0-9]+$')
                           name:
                             description: Its name.
                             maxLength: 253
                             minLength: 1
-                            pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
                             type: string
+                            x-kubernetes-validations:
+                            - message: must have only a-z, 0-9, - and ., and begin and end with a letter or digit
+                              rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
                         required:
                         - name
                         type: object
@@ -1040,14 +1100,18 @@ spec:
                     description: 'Key in it: one or more certificates in PEM format.'
                     maxLength: 253
                     minLength: 1
-                    pattern: ^[-._a-zA-Z0-9]+$
                     type: string
+                    x-kubernetes-validations:
+                    - message: must have only letters, digits, -, _ and .
+                      rule: self.matches('^[-._a-zA-Z0-9]+$')
                   name:
                     description: Name of the ConfigMap.
                     maxLength: 253
                     minLength: 1
-                    pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
                     type: string
+                    x-kubernetes-validations:
+                    - message: must have only a-z, 0-9, - and ., and begin and end with a letter or digit
+                      rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
                 required:
                 - name
                 type: object
@@ -1138,9 +1202,10 @@ spec:
                           default: 5m
                           description: How long BestEffort tries. More than 0s, at most 24h.
                           maxLength: 20
-                          pattern: ^([0-9]+(\.[0-9]+)?(ms|s|m|h))+$
                           type: string
                           x-kubernetes-validations:
+                          - message: must be a duration with the units ms, s, m or h, such as 30s or 1h30m
+                            rule: self.matches('^([0-9]+(\\.[0-9]+)?(ms|s|m|h))+$')
                           - message: cleanup.deadline must be more than 0s, at most 24h
                             rule: duration(self) > duration('0s') && duration(self) <= duration('24h')
                         policy:
@@ -1160,8 +1225,10 @@ spec:
                           description: Its name.
                           maxLength: 253
                           minLength: 1
-                          pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
                           type: string
+                          x-kubernetes-validations:
+                          - message: must have only a-z, 0-9, - and ., and begin and end with a letter or digit
+                            rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
                       required:
                       - name
                       type: object
@@ -1186,8 +1253,10 @@ spec:
                               description: Its name.
                               maxLength: 253
                               minLength: 1
-                              pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
                               type: string
+                              x-kubernetes-validations:
+                              - message: must have only a-z, 0-9, - and ., and begin and end with a letter or digit
+                                rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
                           required:
                           - name
                           type: object
@@ -1199,8 +1268,10 @@ spec:
                               description: Its name.
                               maxLength: 253
                               minLength: 1
-                              pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
                               type: string
+                              x-kubernetes-validations:
+                              - message: must have only a-z, 0-9, - and ., and begin and end with a letter or digit
+                                rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
                           required:
                           - name
                           type: object
@@ -1257,6 +1328,11 @@ spec:
                 format: int32
                 nullable: true
                 type: integer
+              reachedInfluxDBs:
+                description: Fingerprints of the addresses and logins with which a member has reached an InfluxDB. The cluster is not ready while those of an entry in the spec are missing.
+                items:
+                  type: string
+                type: array
               ready:
                 default: ''
                 description: Ready and desired pods, such as 2/3.

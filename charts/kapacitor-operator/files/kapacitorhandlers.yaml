@@ -54,7 +54,48 @@ spec:
                 maxProperties: 0
                 x-kubernetes-preserve-unknown-fields: true
               notify:
-                description: Makes the handler group, remind and escalate, and send the end of each alert that it has sent. The options are group-by, wait, interval, repeat, after, during, except, fallback and message; `{}` gives the defaults.
+                description: Makes the handler group, remind and escalate, and send the end of each alert that it has sent. `{}` gives the defaults.
+                properties:
+                  after:
+                    description: Time for which an alert must stay unacknowledged before this handler sends it, such as 15m.
+                    nullable: true
+                    x-kubernetes-int-or-string: true
+                  during:
+                    description: Periods in which the handler sends, such as `Mon-Fri 09:00-18:00 Europe/Berlin`; by default always.
+                    maxItems: 32
+                    maxLength: 4096
+                    maxProperties: 0
+                    x-kubernetes-preserve-unknown-fields: true
+                  except:
+                    description: Periods in which the handler does not send, written as in during.
+                    maxItems: 32
+                    maxLength: 4096
+                    maxProperties: 0
+                    x-kubernetes-preserve-unknown-fields: true
+                  fallback:
+                    description: Takes only the alerts that no other handler of the topic sends to a person.
+                    type: boolean
+                  group-by:
+                    description: Tags whose values form a group, such as `[host]`. `[]` makes one group of all alerts. By default each alert is sent by itself.
+                    maxItems: 32
+                    maxLength: 4096
+                    maxProperties: 0
+                    x-kubernetes-preserve-unknown-fields: true
+                  interval:
+                    description: Least time between two messages of a group, unless its level rises; by default 5m with group-by, else 0.
+                    nullable: true
+                    x-kubernetes-int-or-string: true
+                  message:
+                    description: Template of the message, such as `{{ len .Alerts }} hosts are down`.
+                    type: string
+                  repeat:
+                    description: Time after which an alert that is on and not acknowledged is sent again, such as 4h.
+                    nullable: true
+                    x-kubernetes-int-or-string: true
+                  wait:
+                    description: Time for which a new alert waits for others of its group; by default 30s with group-by, else 0.
+                    nullable: true
+                    x-kubernetes-int-or-string: true
                 type: object
                 x-kubernetes-map-type: atomic
                 x-kubernetes-preserve-unknown-fields: true
@@ -63,6 +104,15 @@ spec:
                 type: object
                 x-kubernetes-map-type: atomic
                 x-kubernetes-preserve-unknown-fields: true
+              secretName:
+                description: The Secret of each `secretKeyRef` in `options` that has no `name`. Kustomize can update this field when it renames the Secret, but no name inside `options`.
+                maxLength: 253
+                minLength: 1
+                nullable: true
+                type: string
+                x-kubernetes-validations:
+                - message: must have only a-z, 0-9, - and ., and begin and end with a letter or digit
+                  rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
               topic:
                 description: The topic, as the tasks of this namespace name it in `.topic()`.
                 maxLength: 253
@@ -79,7 +129,7 @@ spec:
             nullable: true
             properties:
               conditions:
-                description: Accepted, Ready, Reconciling and Stalled.
+                description: Accepted, Ready, Reconciling, Stalled and DeliveryFailing.
                 items:
                   description: Condition contains details for one aspect of the current state of this API Resource.
                   properties:

@@ -32,4 +32,9 @@ impl Client {
         let result = self.post(&["service-tests", &name], json!({})).await?.decode()?;
         Ok(ServiceTest { name, ..result })
     }
+
+    /// Has the member try the address and login of the `[[influxdb]]` with this name.
+    pub async fn test_influxdb(&self, name: &str) -> Result<ServiceTest, Error> {
+        self.post(&["service-tests", "influxdb"], json!({"cluster": name})).await?.decode()
+    }
 }

@@ -65,6 +65,11 @@ impl Error {
         )
     }
 
+    /// True if InfluxDB does not accept the user, password or token.
+    pub fn is_wrong_login(&self) -> bool {
+        matches!(self, Self::Refused { status: 401, .. })
+    }
+
     /// True if InfluxDB did not answer in time.
     pub fn is_timeout(&self) -> bool {
         matches!(self, Self::Unreachable { source, .. } if source.is_timeout())

@@ -59,7 +59,7 @@ pub(super) fn next(
     subscriptions: Subscriptions,
     now: Timestamp,
 ) -> KapacitorClusterStatus {
-    let Subscriptions { members, influxdbs, failures } = subscriptions;
+    let Subscriptions { members, influxdbs, reached, failures } = subscriptions;
     let old = cluster.status.clone().unwrap_or_default();
     let condition = |type_: &str, value: Option<bool>, reason: &str, message: &str| {
         let status = value.map_or("Unknown", |value| if value { "True" } else { "False" });
@@ -120,6 +120,7 @@ pub(super) fn next(
         problems: snapshot.problems.as_ref().map(|problems| problems.len() as i32),
         members,
         influxdb: influxdbs,
+        reached_influxdbs: reached.into_iter().collect(),
         conditions,
     }
 }
@@ -159,11 +160,12 @@ pub(super) fn events(
             }
         }
     }
-    let failed = format!("{:?}", Reason::ReconcileFailed);
+    let failures =
+        [Reason::ReconcileFailed, Reason::WaitingForInfluxDB].map(|reason| format!("{reason:?}"));
     for condition in &new.conditions {
         let is_warning = match (&*condition.type_, &*condition.status) {
             ("Stalled", "True") | ("ProblemFree" | "SubscriptionsClean", "False") => true,
-            ("Reconciling", "True") => condition.reason == failed,
+            ("Reconciling", "True") => failures.contains(&condition.reason),
             _ => false,
         };
         if is_warning

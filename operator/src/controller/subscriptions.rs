@@ -17,6 +17,7 @@ use kube::runtime::events::EventType;
 use prometheus::IntCounter;
 
 use super::Reconciler;
+use super::influxdbs::{self, Reached};
 use super::snapshot::Snapshot;
 use crate::crd::{CleanupPolicy, InfluxdbStatus, KapacitorCluster, MemberState, MemberStatus};
 use crate::reason::{Outcome, Reason};
@@ -34,13 +35,15 @@ const MAX_INFLUXDBS: usize = 100;
 pub(super) struct Subscriptions {
     pub(super) members: Vec<MemberStatus>,
     pub(super) influxdbs: Vec<InfluxdbStatus>,
+    pub(super) reached: Reached,
     pub(super) failures: Vec<CleanupFailure>,
 }
 
 impl Subscriptions {
     pub(super) fn of(cluster: &KapacitorCluster, snapshot: &Snapshot) -> Self {
         let members = snapshot.member_statuses(cluster.recorded_members());
-        Self { members, influxdbs: influxdbs(cluster).collect(), failures: Vec::new() }
+        let reached = influxdbs::recorded(cluster);
+        Self { members, influxdbs: influxdbs(cluster).collect(), reached, failures: Vec::new() }
     }
 }
 
@@ -103,7 +106,8 @@ impl Reconciler<'_> {
         outcome: &Outcome,
         subscriptions: &mut Subscriptions,
     ) {
-        // Until all pods are updated, some of them would subscribe again.
+        // Until all pods are updated, some of them would subscribe again. Until the new InfluxDB is
+        // reached, the old subscriptions may be the only ones that work.
         let is_rolled_out = outcome.reason == Reason::InSync && snapshot.partition == 0;
         if is_rolled_out || outcome.reason == Reason::Stopped {
             self.leave_influxdbs(snapshot, subscriptions).await;
@@ -114,7 +118,7 @@ impl Reconciler<'_> {
     /// Drops the subscriptions of members that no longer run. On success, forgets removed members
     /// and marks the others as stopped.
     async fn drop_members(&self, snapshot: &Snapshot, subscriptions: &mut Subscriptions) {
-        let Subscriptions { members, influxdbs, failures } = subscriptions;
+        let Subscriptions { members, influxdbs, failures, .. } = subscriptions;
         let is_stopped = self.has_stopped(snapshot);
         let is_due = |member: &MemberStatus| match member.state {
             MemberState::Stopped => false,
@@ -142,7 +146,7 @@ impl Reconciler<'_> {
     /// Drops all subscriptions in the InfluxDBs that have left the spec, and forgets these unless
     /// they are still worth waiting for.
     async fn leave_influxdbs(&self, snapshot: &Snapshot, subscriptions: &mut Subscriptions) {
-        let Subscriptions { members, influxdbs, failures } = subscriptions;
+        let Subscriptions { members, influxdbs, reached, failures } = subscriptions;
         let mut subscribed = members.clone();
         subscribed.retain(|member| member.state != MemberState::Stopped);
         let former: Vec<_> =
@@ -151,6 +155,10 @@ impl Reconciler<'_> {
             let dropped = self.drop_from(&influxdb, &subscribed).await;
             snapshot.sync_subscriptions().await;
             let Err(mut failure) = dropped else { continue };
+            // An address with a typo has never had subscriptions.
+            if !reached.contains(&influxdbs::fingerprint(&influxdb)) {
+                continue;
+            }
             failure.message += ". It has left the spec; nothing is to be dropped if it has only got another address";
             let failing_since = influxdb.failing_since.get_or_insert(Time(Timestamp::now()));
             if failure.is_hopeless(failing_since) {

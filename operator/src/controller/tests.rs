@@ -221,6 +221,24 @@ fn removing_a_member_publishes_one_event() {
 }
 
 #[test]
+fn a_rolling_update_has_one_event_at_its_start_and_one_at_its_end() {
+    let old = |pod: &mut PodState| pod.revision = Some("old".to_owned());
+    let mut announced = None;
+    for (case, snapshot, expect) in [
+        ("at rest", cluster(3, 3), None),
+        ("a change", cluster(3, 3).with_pod(0, old).with_pod(1, old), Some("UpdateStarted")),
+        ("the next pod", cluster(3, 3).with_pod(0, old), None),
+        ("paused", Snapshot { partition: 100, ..cluster(3, 3).with_pod(0, old) }, None),
+        ("the last pod starts", cluster(3, 3).silent(&[0]), None),
+        ("it is in sync", cluster(3, 3), Some("UpdateFinished")),
+        ("at rest again", cluster(3, 3), None),
+    ] {
+        let event = rolling_update::next_event(&mut announced, &snapshot);
+        assert_eq!(event.map(|(reason, _)| reason), expect, "{case}");
+    }
+}
+
+#[test]
 fn problems_are_shown_without_changing_ready_or_causing_writes() {
     let with = |tasks: usize, count: u64| {
         let problem = |n| Problem {

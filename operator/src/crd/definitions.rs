@@ -8,7 +8,7 @@ use schemars::{Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::bounded_json;
+use super::{bounded_json, pattern};
 
 /// A task that runs on all members of the clusters that select it.
 #[derive(CustomResource, KubeSchema, Clone, Debug, Serialize, Deserialize)]
@@ -120,6 +120,12 @@ pub struct KapacitorHandlerSpec {
     #[schemars(schema_with = "any_object")]
     pub options: Value,
 
+    /// The Secret of each `secretKeyRef` in `options` that has no `name`. Kustomize can update this
+    /// field when it renames the Secret, but no name inside `options`.
+    #[serde(default, rename = "secretName", skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 253), regex(pattern = pattern::NAME))]
+    pub secret_name: Option<String>,
+
     /// Selects alerts: a list of matchers such as `[team=db, level=CRITICAL]`, or a lambda
     /// expression. Empty selects all.
     #[serde(
@@ -132,14 +138,13 @@ pub struct KapacitorHandlerSpec {
     pub matching: Value,
 
     /// Makes the handler group, remind and escalate, and send the end of each alert that it has
-    /// sent. The options are group-by, wait, interval, repeat, after, during, except, fallback and
-    /// message; `{}` gives the defaults.
+    /// sent. `{}` gives the defaults.
     #[serde(
         default,
         deserialize_with = "bounded_json::value",
         skip_serializing_if = "Value::is_null"
     )]
-    #[schemars(schema_with = "any_object")]
+    #[schemars(schema_with = "notify_schema")]
     pub notify: Value,
 }
 
@@ -159,7 +164,7 @@ pub struct DefinitionStatus {
     /// The reason why the resource is not ready, or an error while it runs. Empty if all is well.
     #[serde(default)]
     pub last_error: String,
-    /// Accepted, Ready, Reconciling and Stalled.
+    /// Accepted, Ready, Reconciling, Stalled and DeliveryFailing.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["type".into()]))]
     pub conditions: Vec<Condition>,
@@ -193,4 +198,64 @@ fn any_object(_: &mut SchemaGenerator) -> Schema {
 /// type. Without a type it cannot be atomic like [`any_object`], so it refuses maps with entries.
 fn list_or_string(_: &mut SchemaGenerator) -> Schema {
     json_schema!({"x-kubernetes-preserve-unknown-fields": true, "maxLength": 4096, "maxItems": 32, "maxProperties": 0})
+}
+
+/// Keeps unknown options, so that the operator can answer them with the nearest known one.
+fn notify_schema(generator: &mut SchemaGenerator) -> Schema {
+    let texts = list_or_string(generator);
+    let duration = json_schema!({"x-kubernetes-int-or-string": true});
+    let flag = json_schema!({"type": "boolean"});
+    let text = json_schema!({"type": "string"});
+    let options = [
+        (
+            "group-by",
+            &texts,
+            "Tags whose values form a group, such as `[host]`. `[]` makes one group of all alerts. \
+             By default each alert is sent by itself.",
+        ),
+        (
+            "wait",
+            &duration,
+            "Time for which a new alert waits for others of its group; by default 30s with \
+             group-by, else 0.",
+        ),
+        (
+            "interval",
+            &duration,
+            "Least time between two messages of a group, unless its level rises; by default 5m \
+             with group-by, else 0.",
+        ),
+        (
+            "repeat",
+            &duration,
+            "Time after which an alert that is on and not acknowledged is sent again, such as 4h.",
+        ),
+        (
+            "after",
+            &duration,
+            "Time for which an alert must stay unacknowledged before this handler sends it, such \
+             as 15m.",
+        ),
+        (
+            "during",
+            &texts,
+            "Periods in which the handler sends, such as `Mon-Fri 09:00-18:00 Europe/Berlin`; by \
+             default always.",
+        ),
+        ("except", &texts, "Periods in which the handler does not send, written as in during."),
+        (
+            "fallback",
+            &flag,
+            "Takes only the alerts that no other handler of the topic sends to a person.",
+        ),
+        ("message", &text, "Template of the message, such as `{{ len .Alerts }} hosts are down`."),
+    ];
+    let properties = options.map(|(name, schema, description)| {
+        let mut schema = schema.clone();
+        schema.insert("description".to_owned(), description.into());
+        (name, schema)
+    });
+    let mut schema = any_object(generator);
+    schema.insert("properties".to_owned(), properties.into_iter().collect());
+    schema
 }

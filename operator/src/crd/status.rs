@@ -51,6 +51,10 @@ pub struct KapacitorClusterStatus {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 100))]
     pub influxdb: Vec<InfluxdbStatus>,
+    /// Fingerprints of the addresses and logins with which a member has reached an InfluxDB. The
+    /// cluster is not ready while those of an entry in the spec are missing.
+    #[serde(default, rename = "reachedInfluxDBs", skip_serializing_if = "Vec::is_empty")]
+    pub reached_influxdbs: Vec<String>,
     /// Ready, Reconciling, Stalled, Available, ProblemFree and SubscriptionsClean.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["type".into()]))]

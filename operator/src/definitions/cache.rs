@@ -5,11 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::{self, Debug};
 use std::pin::pin;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
 
 use futures::StreamExt as _;
 use kube::runtime::WatchStreamExt as _;
-use kube::runtime::watcher::{Config, Event, watcher};
+use kube::runtime::watcher::{self, Config, Event, watcher};
 use kube::{Api, Resource, ResourceExt as _};
 use parking_lot::Mutex;
 use serde::de::DeserializeOwned;
@@ -35,13 +34,21 @@ impl fmt::Display for ObjectKey {
 
 pub(super) struct Cache<T> {
     items: Mutex<BTreeMap<ObjectKey, Arc<T>>>,
-    /// Watches that have not finished their first list.
-    incomplete: AtomicUsize,
+    /// The watches that have not finished their first list, by namespace. `None` watches all.
+    unlisted: Mutex<BTreeMap<Option<String>, FirstList>>,
+}
+
+/// The state of a watch that has never listed its objects.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum FirstList {
+    Awaited,
+    /// The operator has no Role in the namespace, for example because that has been deleted.
+    Forbidden,
 }
 
 impl<T> Default for Cache<T> {
     fn default() -> Self {
-        Self { items: Mutex::default(), incomplete: AtomicUsize::new(0) }
+        Self { items: Mutex::default(), unlisted: Mutex::default() }
     }
 }
 
@@ -54,8 +61,16 @@ impl<T> Cache<T> {
         self.items.lock().values().cloned().collect()
     }
 
+    /// True if each namespace has been listed, or is [forbidden](Self::forbidden).
     pub(super) fn is_complete(&self) -> bool {
-        self.incomplete.load(Ordering::SeqCst) == 0
+        !self.unlisted.lock().values().any(|list| *list == FirstList::Awaited)
+    }
+
+    /// The namespaces whose objects are missing, because the operator may not list them.
+    pub(super) fn forbidden(&self) -> Vec<String> {
+        let unlisted = self.unlisted.lock();
+        let forbidden = unlisted.iter().filter(|(_, list)| **list == FirstList::Forbidden);
+        forbidden.filter_map(|(namespace, _)| namespace.clone()).collect()
     }
 
     /// Follows the objects of one namespace, or of all. `convert` gets the cached item, and returns
@@ -70,11 +85,11 @@ impl<T> Cache<T> {
     where
         K: Resource + Clone + DeserializeOwned + Debug + Send + 'static,
     {
-        self.incomplete.fetch_add(1, Ordering::SeqCst);
+        let namespace = scope.map(str::to_owned);
+        self.unlisted.lock().insert(namespace.clone(), FirstList::Awaited);
         async move {
             let mut events = pin!(watcher(api, Config::default().page_size(100)).default_backoff());
             let mut listed = BTreeSet::new();
-            let mut is_first_list = true;
             while let Some(event) = events.next().await {
                 if let Ok(Event::InitApply(object)) = &event {
                     listed.insert(ObjectKey::of(object));
@@ -97,18 +112,25 @@ impl<T> Cache<T> {
                         self.items
                             .lock()
                             .retain(|key, _| is_elsewhere(key) || listed.contains(key));
-                        if is_first_list {
-                            is_first_list = false;
-                            self.incomplete.fetch_sub(1, Ordering::SeqCst);
-                        }
+                        self.unlisted.lock().remove(&namespace);
                     }
                     Err(error) => {
                         tracing::warn!(error = connect::causes(&error), "watch failed");
-                        continue;
+                        // One namespace must not hold up the others.
+                        match self.unlisted.lock().get_mut(&namespace) {
+                            Some(list) if scope.is_some() && is_forbidden(&error) => {
+                                *list = FirstList::Forbidden;
+                            }
+                            _ => continue,
+                        }
                     }
                 }
                 changed.send_replace(());
             }
         }
     }
+}
+
+fn is_forbidden(error: &watcher::Error) -> bool {
+    matches!(error, watcher::Error::InitialListFailed(kube::Error::Api(status)) if status.code == 403)
 }

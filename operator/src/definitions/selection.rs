@@ -37,6 +37,8 @@ pub(crate) struct Selection {
     /// The name of an entry of `spec.influxdb`, by namespace.
     influxdbs: BTreeMap<String, String>,
     limit: usize,
+    /// The watched namespaces whose resources the operator has not been allowed to list.
+    pub(super) unreadable: BTreeSet<String>,
     /// A mistake in these fields. Nothing is changed then, so that it deletes no tasks.
     pub(crate) mistake: Option<String>,
 }
@@ -113,7 +115,18 @@ impl Selection {
         }
         let databases = spec.namespace_databases.clone();
         let limit = spec.namespace_limit as usize;
-        Self { namespace, labels, namespaces, is_shared, databases, influxdbs, limit, mistake }
+        let unreadable = BTreeSet::new();
+        Self {
+            namespace,
+            labels,
+            namespaces,
+            is_shared,
+            databases,
+            influxdbs,
+            limit,
+            unreadable,
+            mistake,
+        }
     }
 
     pub(super) fn selects(
@@ -145,6 +158,11 @@ impl Selection {
         let lists = [namespace, "*"].into_iter().filter_map(|key| self.databases.get(key));
         namespace == self.namespace
             || lists.flatten().any(|allowed| allowed == database || allowed == "*")
+    }
+
+    /// True if the definition with this ID may belong to a resource that the operator cannot see.
+    pub(super) fn may_have_unread_resource(&self, id: &str) -> bool {
+        self.unreadable.iter().any(|namespace| id.starts_with(&self.prefix(namespace)))
     }
 
     /// The only InfluxDB that the tasks of another namespace may query and write to.

@@ -45,11 +45,12 @@ pub(super) type Report = BTreeMap<String, Verdict>;
 pub(super) enum DefinitionReason {
     InSync,
     Disabled,
+    /// Counts as ready: the outage of a receiver must not fail the deployment of its handler.
+    CannotDeliver,
     Pending,
     MissingDependency,
     NotSelected,
     // These need a user's help.
-    CannotDeliver,
     Failing,
     NotConfigured,
     NotRunning,
@@ -71,9 +72,14 @@ impl From<Fault> for DefinitionReason {
 }
 
 impl DefinitionReason {
+    /// True if all members run the definition as it is written.
+    pub(super) fn is_ready(self) -> bool {
+        self <= Self::CannotDeliver
+    }
+
     /// True if the members have the definition, but it does not work.
     fn is_fault(self) -> bool {
-        (Self::CannotDeliver..=Self::NotRunning).contains(&self)
+        self == Self::CannotDeliver || (Self::Failing..=Self::NotRunning).contains(&self)
     }
 
     pub(super) fn because(self, message: impl Into<String>) -> Verdict {
@@ -129,8 +135,13 @@ fn readiness(definition: &Definition) -> Option<DefinitionReadiness> {
         namespace: definition.namespace.clone(),
         name: definition.name.clone(),
         reason: ready.reason.clone(),
-        is_ready: ready.status == "True",
+        is_ready: works(ready),
     })
+}
+
+/// False for a resource that is not ready, and for one whose receiver takes no alerts.
+fn works(ready: &Condition) -> bool {
+    ready.status == "True" && ready.reason != format!("{:?}", DefinitionReason::CannotDeliver)
 }
 
 fn ready_condition(status: &DefinitionStatus) -> Option<&Condition> {
@@ -244,15 +255,17 @@ pub(super) fn next(
                 .map_or(Time(now), |condition| condition.last_transition_time.clone()),
         }
     };
-    let is_ready = verdict.reason <= DefinitionReason::Disabled;
+    let is_ready = verdict.reason.is_ready();
     let is_accepted = verdict.reason <= DefinitionReason::Pending || verdict.reason.is_fault();
-    let is_stalled = verdict.reason >= DefinitionReason::CannotDeliver;
+    let is_stalled = verdict.reason >= DefinitionReason::Failing;
+    let cannot_deliver = verdict.reason == DefinitionReason::CannotDeliver;
     let is_reconciling = !is_ready && !is_stalled;
     let conditions = vec![
         condition("Accepted", is_accepted, !is_accepted),
         condition("Ready", is_ready, true),
         condition("Reconciling", is_reconciling, is_reconciling),
         condition("Stalled", is_stalled, is_stalled),
+        condition("DeliveryFailing", cannot_deliver, cannot_deliver),
     ];
     let last_error = match &*verdict.error {
         "" if is_ready => "",
@@ -282,7 +295,7 @@ pub(super) fn warning<'a>(
     let is_known = old.observed_generation == new.observed_generation
         && ready_condition(old).is_some_and(|old| old.reason == ready.reason);
     let is_pending = ready.reason == format!("{:?}", DefinitionReason::Pending);
-    (ready.status == "False" && !is_known && !is_pending).then_some(ready)
+    (!works(ready) && !is_known && !is_pending).then_some(ready)
 }
 
 /// Returns false if the write failed.

@@ -74,13 +74,14 @@ pub(super) async fn run(shared: Arc<Shared>, key: ObjectKey) {
     let mut last_inputs = None;
     let mut due = Instant::now();
     while let Some(cluster) = shared.clusters.get(&key) {
-        let selection = Selection::of(&cluster, &shared.context.options);
+        let mut selection = Selection::of(&cluster, &shared.context.options);
+        selection.unreadable = shared.unreadable_namespaces();
         let mut selected = shared.definitions();
         selected.retain(|definition| shared.selects(&selection, definition));
         let mut entries = selection.plan(selected);
         let revisions: Vec<_> =
             entries.iter().map(|entry| (entry.revision.clone(), entry.is_checked)).collect();
-        let inputs = Some((cluster.resource_version(), revisions));
+        let inputs = Some((cluster.resource_version(), revisions, selection.unreadable.clone()));
         // Most changes concern other clusters.
         if inputs != last_inputs || Instant::now() >= due {
             cluster_secrets::protect(&shared.clusters.all(), &mut entries);
@@ -265,11 +266,15 @@ pub(super) fn judge(entry: &Entry, inventories: &[Inventory]) -> Verdict {
     let (running, members) = count_members(&states, inventories);
     let fault = |state: &ManagedState| state.fault.map(DefinitionReason::from);
     let worst = states.iter().max_by_key(|state| (fault(state), !state.error.is_empty()));
-    let error = worst.map(|state| state.error.clone()).unwrap_or_default();
+    let error = worst.map(|state| in_kubernetes_terms(&state.error)).unwrap_or_default();
     let id = &entry.key.id;
-    let verdict = if let Some(reason) = worst.and_then(|state| fault(state)) {
+    let is_pending = running == 0 || running < members;
+    let fault = worst.and_then(|state| fault(state));
+    let verdict = if let Some(reason) = fault
+        && !(is_pending && reason.is_ready())
+    {
         reason.because(&error)
-    } else if running == 0 || running < members {
+    } else if is_pending {
         DefinitionReason::Pending.because(format!("{id} does not run on all of its members"))
     } else {
         let reason = match &entry.definition.spec {
@@ -279,6 +284,11 @@ pub(super) fn judge(entry: &Entry, inventories: &[Inventory]) -> Verdict {
         reason.because(format!("all members have {id}"))
     };
     Verdict { running, members, error, ..with_counts(&verdict, entry, inventories) }
+}
+
+/// Rewords the error of a member, since users cannot edit its kapacitor.conf.
+fn in_kubernetes_terms(error: &str) -> String {
+    error.replace("in kapacitor.conf", "in spec.extraConfig of the KapacitorCluster")
 }
 
 /// Adds the counts of whichever version the members have: the old one runs until it is replaced.
@@ -323,7 +333,9 @@ pub(super) fn obsolete(
     let owners: BTreeMap<_, _> =
         owners.map(|entry| ((entry.key.kind, &entry.key.id), entry)).collect();
     let is_obsolete = |state: &&ManagedState| {
-        let Some(owner) = owners.get(&(state.key.kind, &state.key.id)) else { return true };
+        let Some(owner) = owners.get(&(state.key.kind, &state.key.id)) else {
+            return !selection.may_have_unread_resource(&state.key.id);
+        };
         // A handler that moves to another topic stays until its successor is in place.
         let has_moved = owner.key != state.key && current(owner, inventory).is_some();
         let namespace = &owner.definition.namespace;

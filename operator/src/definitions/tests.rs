@@ -130,6 +130,38 @@ fn mistakes_name_their_field_and_position() {
 }
 
 #[test]
+fn kubectl_explains_the_options_of_notify_that_members_know() {
+    let refusal = spec("Handler", "{topic: a, kind: slack, notify: {escalate: 1h}}").check();
+    let refusal = refusal.expect_err("an unknown option");
+    let (_, known) = refusal.split_once("the options are ").expect("a list");
+    let mut known: Vec<&str> = known.split(", ").collect();
+    known.sort_unstable();
+
+    let [.., (_, handlers)] = crate::crd::files();
+    let crd = yaml(&handlers);
+    let spec = &crd["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["properties"]["spec"];
+    let explained = spec["properties"]["notify"]["properties"].as_object().expect("fields");
+    let mut explained: Vec<&str> = explained.keys().map(String::as_str).collect();
+    explained.sort_unstable();
+    assert_eq!(explained, known);
+}
+
+#[test]
+fn secret_name_is_the_secret_of_references_without_a_name() {
+    for (field, reference, expect) in [
+        ("secretName: chat", "{key: url}", Some("chat")),
+        ("secretName: chat", "{name: other, key: url}", Some("other")),
+        ("secretName: ../chat", "{key: url}", None),
+        ("", "{key: url}", None),
+    ] {
+        let options = format!("{{url: {{secretKeyRef: {reference}}}}}");
+        let text = format!("{{topic: a, kind: slack, options: {options}, {field}}}");
+        let needs = spec("Handler", &text).check().ok();
+        assert_eq!(needs.as_ref().map(|needs| &*needs.secrets[0].name), expect, "{text}");
+    }
+}
+
+#[test]
 fn only_a_cluster_in_a_shared_namespace_selects_other_namespaces() {
     let [own, other] = &resources(&["Task ops/cpu -", "Task a/cpu -"])[..] else { panic!() };
     let labels = |value: &str| Arc::new(Labels::from([("alerts".to_owned(), value.to_owned())]));
@@ -353,6 +385,23 @@ fn a_definition_stays_while_its_resource_is_wrong_unless_it_lost_its_database_or
 }
 
 #[test]
+fn the_definitions_of_a_namespace_that_cannot_be_listed_stay() {
+    let state = |id: &str| {
+        let key: DefinitionKey =
+            serde_json::from_value(json!({"kind": "task", "id": id})).expect("a key");
+        (key.clone(), ManagedState::new(key, "old".to_owned()))
+    };
+    let inventory = sync::Inventory::from(["a.cpu", "ab.cpu", "cpu"].map(state));
+    for (unreadable, deleted) in [("b", "a.cpu ab.cpu cpu"), ("a", "ab.cpu cpu"), ("ops", "")] {
+        let mut selection = selection("ops", SHARED);
+        selection.unreadable.insert(unreadable.to_owned());
+        let keys = sync::obsolete(&selection, &[], &inventory);
+        let ids: Vec<&str> = keys.iter().map(|key| &*key.id).collect();
+        assert_eq!(ids.join(" "), deleted, "without {unreadable}");
+    }
+}
+
+#[test]
 fn a_status_changes_only_with_its_verdict() {
     let at = |second| Timestamp::from_second(second).expect("a time");
     let failing = |error: &str| Verdict {
@@ -365,20 +414,18 @@ fn a_status_changes_only_with_its_verdict() {
     assert_eq!((&*first.members, &*first.last_error), ("3/3", "1 given up"));
     assert_eq!(status::next(&first, 1, &failing("2 given up"), at(2)), first);
     assert_eq!(status::next(&first, 1, &failing(""), at(2)).last_error, "");
-    // Accepted, Ready, Reconciling and Stalled.
-    for (verdict, expect) in [
-        (failing(""), ["True", "True", "False", "False"]),
-        (DefinitionReason::Pending.because(""), ["True", "False", "True", "False"]),
-        (DefinitionReason::NotSelected.because("why"), ["False", "False", "True", "False"]),
-        (DefinitionReason::CannotDeliver.because(""), ["True", "False", "False", "True"]),
-        (DefinitionReason::NotRunning.because(""), ["True", "False", "False", "True"]),
-        (DefinitionReason::InvalidSpec.because(""), ["False", "False", "False", "True"]),
+    for (reason, true_conditions) in [
+        (DefinitionReason::InSync, "Accepted Ready"),
+        (DefinitionReason::Pending, "Accepted Reconciling"),
+        (DefinitionReason::NotSelected, "Reconciling"),
+        (DefinitionReason::CannotDeliver, "Accepted Ready DeliveryFailing"),
+        (DefinitionReason::NotRunning, "Accepted Stalled"),
+        (DefinitionReason::InvalidSpec, "Stalled"),
     ] {
-        let conditions = status::next(&first, 2, &verdict, at(2)).conditions;
-        assert_eq!(
-            conditions.iter().map(|condition| &*condition.status).collect::<Vec<_>>(),
-            expect
-        );
+        let mut conditions = status::next(&first, 2, &reason.because(""), at(2)).conditions;
+        conditions.retain(|condition| condition.status == "True");
+        let types: Vec<&str> = conditions.iter().map(|condition| &*condition.type_).collect();
+        assert_eq!(types.join(" "), true_conditions, "{reason:?}");
     }
 }
 
@@ -416,6 +463,7 @@ fn a_task_is_judged_by_the_members_that_should_run_it() {
             "elsewhere" => state.is_elsewhere = true,
             "outdated" => state.revision.clear(),
             "fails" => state.fault = Some(Fault::Failing),
+            "refused" => state.fault = Some(Fault::CannotDeliver),
             "stopped" => (state.is_ready, state.fault) = (false, Some(Fault::NotRunning)),
             _ => panic!("{word}"),
         }
@@ -423,6 +471,8 @@ fn a_task_is_judged_by_the_members_that_should_run_it() {
     };
     for (members, expect) in [
         ("runs runs runs", "InSync 3/3"),
+        ("refused runs runs", "CannotDeliver 3/3"),
+        ("refused runs outdated", "Pending 2/3"),
         ("runs elsewhere runs elsewhere", "InSync 2/2"),
         ("runs outdated", "Pending 1/2"),
         ("elsewhere elsewhere", "Pending 0/0"),
@@ -434,6 +484,16 @@ fn a_task_is_judged_by_the_members_that_should_run_it() {
         let got = format!("{:?} {}/{}", verdict.reason, verdict.running, verdict.members);
         assert_eq!(got, expect, "{members}");
     }
+}
+
+#[test]
+fn a_missing_section_is_asked_for_in_extra_config() {
+    let entry = &plan(&["Task ops/cpu -"])[0];
+    let mut state = ManagedState::new(entry.key.clone(), entry.revision.clone());
+    state.fault = Some(Fault::NotConfigured);
+    state.error = "set up [smtp] in kapacitor.conf".to_owned();
+    let verdict = sync::judge(entry, &[sync::Inventory::from([(entry.key.clone(), state)])]);
+    assert_eq!(verdict.message, "set up [smtp] in spec.extraConfig of the KapacitorCluster");
 }
 
 #[test]

@@ -94,11 +94,17 @@ pub(crate) async fn run(
     Ok(compact(&json!({"success": message.is_empty(), "message": message})))
 }
 
-/// Pings an `[[influxdb]]`. An empty name means the default one.
+/// Tries the address and the login of an `[[influxdb]]`. An empty name means the default one.
 async fn ask_influxdb(app: &App, name: &str) -> Result<(), String> {
     let clients = Clients::open(&app.overrides.in_effect().influxdb);
     let clients = clients.map_err(|e| e.to_string())?;
     let unknown = || format!("cluster {name:?} is not enabled or does not exist");
     let (_, client) = clients.get(name).ok_or_else(unknown)?;
-    client.ping().await.map(drop).map_err(|e| e.to_string())
+    client.ping().await.map_err(|e| e.to_string())?;
+
+    // A ping needs no login. A user may lack the right to this statement, and still be valid.
+    match client.names("SHOW DATABASES").await {
+        Err(error) if error.is_wrong_login() => Err(error.to_string()),
+        _ => Ok(()),
+    }
 }

@@ -94,7 +94,7 @@ fn a_mistake_in_a_resource_has_the_line_of_its_field() {
         (resource("Task", "a", "enabled: no"), "4:1: set either script or template"),
         (resource("Task", "a", "dbrps: [d.r]"), "5:11: spec.dbrps.0 must be a map"),
         (resource("Task", "a", "dbrps:\n- rp: r"), "6:5: spec.dbrps.0.db is missing"),
-        (resource("Task", "a", "script: stream|log()"), "4:1: set either spec.dbrps"),
+        (resource("Task", "a", "script: stream|from()"), "4:1: set either spec.dbrps"),
         (
             resource("Task", "a", "template: low"),
             "5:3: none of the files has a KapacitorTemplate low",

@@ -286,7 +286,7 @@ spec:
               key: influxdb-token
               name: influx
               optional: true
-        image: kapacitor/kapacitord:9
+        image: localhost/kapacitord:9
         imagePullPolicy: IfNotPresent
         livenessProbe:
           failureThreshold: 6
@@ -393,6 +393,8 @@ spec:
   - apiVersion: v1
     kind: PersistentVolumeClaim
     metadata:
+      annotations:
+        kapacitor.dev/storage-class: fast
       labels:
         app.kubernetes.io/instance: demo
         app.kubernetes.io/name: kapacitor
