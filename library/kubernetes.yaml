@@ -652,16 +652,77 @@ spec:
 apiVersion: kapacitor.dev/v1alpha1
 kind: KapacitorTemplate
 metadata:
-  name: kubernetes-crash-loop
+  name: kubernetes-claim-full
 spec:
   script: |
-    // A container of a pod keeps crashing. Input: kube_inventory.
+    // The volume of a claim is nearly full. Input: http, as the chart sets it up on the nodes.
 
-    // It counts as failing until it has been running for this long.
-    var period = 5m
+    // Warns above this percentage.
+    var warn = 90.0
 
-    // How long it must be failing. Keep this longer than the period.
-    var hold = 15m
+    // Critical above this percentage.
+    var crit = 95.0
+
+    // How long the condition must hold.
+    var hold = 5m
+
+    // How long the condition must be false before the alert recovers.
+    var keep = 30m
+
+    // The alert ends when its series has had no points for this long. 0s means never.
+    var expire = 15m
+
+    // Limits the rule to some points, by any of their tags.
+    var filter = lambda: TRUE
+
+    // A link that messages show.
+    var runbook = ''
+
+    // The topic of the alerts.
+    var topic = 'alerts'
+
+    stream
+        |from('kubernetes_claim_usage')
+            .where(lambda: "capacity_bytes" > 0 AND filter)
+            .groupBy('cluster', 'namespace', 'pvc_name')
+        |eval(lambda: 100.0 - 100.0 * float("available_bytes") / float("capacity_bytes"))
+            .as('used_percent')
+            .keep()
+        |alert()
+            .id('{{ .TaskName }}/{{ with index .Tags "cluster" }}{{ . }}/{{ end }}{{ index .Tags "namespace" }}/{{ index .Tags "pvc_name" }}')
+            .message('Volume claim {{ index .Tags "namespace" }}/{{ index .Tags "pvc_name" }} is {{ index .Fields "used_percent" | printf "%.0f" }} % full, with {{ index .Fields "available_bytes" | humanizeBytes }} free')
+            .warn(lambda: "used_percent" > warn)
+            .crit(lambda: "used_percent" > crit)
+            .for(hold)
+            .keepFor(keep)
+            .expire(expire)
+            .annotation('runbook', runbook)
+            .topic(topic)
+---
+apiVersion: kapacitor.dev/v1alpha1
+kind: KapacitorTask
+metadata:
+  name: kubernetes-claim-full
+spec:
+  template: kubernetes-claim-full
+  dbrps:
+  - db: telegraf
+    rp: autogen
+  enabled: true
+---
+apiVersion: kapacitor.dev/v1alpha1
+kind: KapacitorTemplate
+metadata:
+  name: kubernetes-claim-unbound
+spec:
+  script: |
+    // A volume claim has lost its volume, or does not get one. Input: kube_inventory.
+
+    // Also warns about Pending claims. That is normal for one that waits for its first pod.
+    var pending = FALSE
+
+    // How long the condition must hold.
+    var hold = 5m
 
     // How long the condition must be false before the alert recovers.
     var keep = 5m
@@ -679,16 +740,71 @@ spec:
     var topic = 'alerts'
 
     stream
+        |from('kubernetes_persistentvolumeclaim')
+            .where(filter)
+            .groupBy('cluster', 'namespace', 'pvc_name')
+        |alert()
+            .id('{{ .TaskName }}/{{ with index .Tags "cluster" }}{{ . }}/{{ end }}{{ index .Tags "namespace" }}/{{ index .Tags "pvc_name" }}')
+            .message('Volume claim {{ index .Tags "namespace" }}/{{ index .Tags "pvc_name" }} is {{ index .Tags "phase" }}')
+            .warn(lambda: pending AND "phase" == 'Pending')
+            .crit(lambda: "phase" == 'Lost')
+            .for(hold)
+            .keepFor(keep)
+            .expire(expire)
+            .annotation('runbook', runbook)
+            .topic(topic)
+---
+apiVersion: kapacitor.dev/v1alpha1
+kind: KapacitorTask
+metadata:
+  name: kubernetes-claim-unbound
+spec:
+  template: kubernetes-claim-unbound
+  dbrps:
+  - db: telegraf
+    rp: autogen
+  enabled: true
+---
+apiVersion: kapacitor.dev/v1alpha1
+kind: KapacitorTemplate
+metadata:
+  name: kubernetes-crash-loop
+spec:
+  script: |
+    // A container of a pod keeps crashing. Input: kube_inventory.
+
+    // It counts as failing until it has been running for this long.
+    var period = 5m
+
+    // How long it must be failing. Keep this longer than the period.
+    var hold = 15m
+
+    // How long the condition must be false before the alert recovers.
+    var keep = 5m
+
+    // The alert ends when its series has had no points for this long. 0s means never.
+    var expire = 5m
+
+    // Limits the rule to some points, by any of their tags.
+    var filter = lambda: TRUE
+
+    // A link that messages show.
+    var runbook = ''
+
+    // The topic of the alerts.
+    var topic = 'alerts'
+
+    stream
         |from('kubernetes_pod_container')
             .where(lambda: isPresent("phase") AND filter)
-            .groupBy('namespace', 'pod_name', 'container_name')
-        |eval(lambda: if(isPresent("state_reason") AND "state_reason" =~ /^(CrashLoopBackOff|Error|OOMKilled)$/ AND "phase" == 'Running', 1.0, 0.0))
+            .groupBy('cluster', 'namespace', 'pod_name', 'container_name')
+        |eval(lambda: if(isPresent("state_reason") AND "state_reason" =~ /^(CrashLoopBackOff|Error|OOMKilled)$/ AND "phase" == 'Running' AND !(isPresent("restarts_total") AND "restarts_total" == 0), 1.0, 0.0))
             .as('failed')
         |window()
             .period(period)
         |sum('failed')
         |alert()
-            .id('{{ .TaskName }}/{{ index .Tags "namespace" }}/{{ index .Tags "pod_name" }}/{{ index .Tags "container_name" }}')
+            .id('{{ .TaskName }}/{{ with index .Tags "cluster" }}{{ . }}/{{ end }}{{ index .Tags "namespace" }}/{{ index .Tags "pod_name" }}/{{ index .Tags "container_name" }}')
             .message('Container {{ index .Tags "container_name" }} of pod {{ index .Tags "namespace" }}/{{ index .Tags "pod_name" }} {{ if eq .Level "OK" }}has stopped crashing{{ else }}keeps crashing{{ end }}')
             .warn(lambda: "sum" > 0.0)
             .for(hold)
@@ -703,6 +819,60 @@ metadata:
   name: kubernetes-crash-loop
 spec:
   template: kubernetes-crash-loop
+  dbrps:
+  - db: telegraf
+    rp: autogen
+  enabled: true
+---
+apiVersion: kapacitor.dev/v1alpha1
+kind: KapacitorTemplate
+metadata:
+  name: kubernetes-daemonset-degraded
+spec:
+  script: |
+    // A DaemonSet lacks available pods, and no rollout makes progress. Input: kube_inventory.
+
+    // How long it must make no progress. Keep this longer than one pod takes to become ready.
+    var hold = 15m
+
+    // How long the condition must be false before the alert recovers.
+    var keep = 5m
+
+    // The alert ends when its series has had no points for this long. 0s means never.
+    var expire = 5m
+
+    // Limits the rule to some points, by any of their tags.
+    var filter = lambda: TRUE
+
+    // A link that messages show.
+    var runbook = ''
+
+    // The topic of the alerts.
+    var topic = 'alerts'
+
+    stream
+        |from('kubernetes_daemonset')
+            .where(filter)
+            .groupBy('cluster', 'namespace', 'daemonset_name')
+        // A rollout makes progress whenever it updates a pod, and so does a node that comes or goes.
+        |derivative('updated_number_scheduled')
+            .as('progress')
+        |alert()
+            .id('{{ .TaskName }}/{{ with index .Tags "cluster" }}{{ . }}/{{ end }}{{ index .Tags "namespace" }}/{{ index .Tags "daemonset_name" }}')
+            .message('DaemonSet {{ index .Tags "namespace" }}/{{ index .Tags "daemonset_name" }} is available on {{ index .Fields "number_available" }} of {{ index .Fields "desired_number_scheduled" }} nodes')
+            .warn(lambda: "number_available" < "desired_number_scheduled" AND ("progress" == 0.0 OR "number_available" == 0))
+            .for(hold)
+            .keepFor(keep)
+            .expire(expire)
+            .annotation('runbook', runbook)
+            .topic(topic)
+---
+apiVersion: kapacitor.dev/v1alpha1
+kind: KapacitorTask
+metadata:
+  name: kubernetes-daemonset-degraded
+spec:
+  template: kubernetes-daemonset-degraded
   dbrps:
   - db: telegraf
     rp: autogen
@@ -737,11 +907,12 @@ spec:
     stream
         |from('kubernetes_deployment')
             .where(filter)
-            .groupBy('namespace', 'deployment_name')
+            .groupBy('cluster', 'namespace', 'deployment_name')
         |alert()
-            .id('{{ .TaskName }}/{{ index .Tags "namespace" }}/{{ index .Tags "deployment_name" }}')
+            .id('{{ .TaskName }}/{{ with index .Tags "cluster" }}{{ . }}/{{ end }}{{ index .Tags "namespace" }}/{{ index .Tags "deployment_name" }}')
             .message('Deployment {{ index .Tags "namespace" }}/{{ index .Tags "deployment_name" }} {{ if eq .Level "OK" }}is available or scaled to zero{{ else }}has no available pod{{ end }}')
-            .crit(lambda: "replicas_available" == 0 AND "replicas_unavailable" > 0)
+            // The timer restarts if the object has been deleted and created again.
+            .crit(lambda: (!isPresent("created") OR rate("created") == 0.0) AND "replicas_available" == 0 AND "replicas_unavailable" > 0)
             .for(hold)
             .keepFor(keep)
             .expire(expire)
@@ -762,10 +933,113 @@ spec:
 apiVersion: kapacitor.dev/v1alpha1
 kind: KapacitorTemplate
 metadata:
+  name: kubernetes-inventory-down
+spec:
+  script: |
+    // Telegraf has stopped reporting about Kubernetes, so the other rules are blind. It is down, or
+    // cannot reach the API server. Input: kube_inventory.
+
+    // The alert comes one to two intervals after the last point.
+    var interval = 3m
+
+    // Also alerts if no point has ever arrived.
+    var required = FALSE
+
+    // The alert ends when its series has had no points for this long. 0s means never.
+    var expire = 0s
+
+    // Limits the rule to some points, by any of their tags.
+    var filter = lambda: TRUE
+
+    // A link that messages show.
+    var runbook = ''
+
+    // The topic of the alerts.
+    var topic = 'alerts'
+
+    stream
+        |from('kubernetes_node')
+            .where(lambda: isPresent("node_count") AND filter)
+            .groupBy('cluster')
+        |deadman(0.0, interval, lambda: required OR isPresent("cluster"))
+            .id('{{ .TaskName }}{{ with index .Tags "cluster" }}/{{ . }}{{ end }}')
+            .message('Telegraf {{ if eq .Level "OK" }}reports about Kubernetes again{{ else }}reports nothing about Kubernetes: it is down, or cannot reach the API server{{ end }}')
+            // The alert for no points at all gets only one OK, which any other value would hold back.
+            .keepFor(0s)
+            .expire(expire)
+            .annotation('runbook', runbook)
+            .topic(topic)
+---
+apiVersion: kapacitor.dev/v1alpha1
+kind: KapacitorTask
+metadata:
+  name: kubernetes-inventory-down
+spec:
+  template: kubernetes-inventory-down
+  dbrps:
+  - db: telegraf
+    rp: autogen
+  enabled: true
+---
+apiVersion: kapacitor.dev/v1alpha1
+kind: KapacitorTemplate
+metadata:
+  name: kubernetes-job-failed
+spec:
+  script: |
+    // A Job has failed for good. A CronJob counts as one Job, whose latest run decides.
+    // Input: http, as the chart sets it up.
+
+    // How long the condition must be false before the alert recovers.
+    var keep = 0s
+
+    // The alert ends when its series has had no points for this long. 0s means never.
+    var expire = 5m
+
+    // Limits the rule to some points, by any of their tags.
+    var filter = lambda: TRUE
+
+    // A link that messages show.
+    var runbook = ''
+
+    // The topic of the alerts.
+    var topic = 'alerts'
+
+    stream
+        |from('kubernetes_job')
+            .where(filter)
+            .groupBy('cluster', 'namespace', 'owner_name')
+        // Not in `from`: the point with the number of Jobs lets the alert of the last one expire.
+        |where(lambda: isPresent("created") AND ("is_complete" OR "is_failed"))
+        |max('created')
+        |alert()
+            .id('{{ .TaskName }}/{{ with index .Tags "cluster" }}{{ . }}/{{ end }}{{ index .Tags "namespace" }}/{{ index .Tags "owner_name" }}')
+            .message('Job {{ index .Tags "namespace" }}/{{ index .Tags "job_name" }} {{ if eq .Level "OK" }}has succeeded{{ else }}has failed{{ with index .Fields "reason" }}: {{ . }}{{ end }}{{ end }}')
+            .warn(lambda: "is_failed")
+            .keepFor(keep)
+            .expire(expire)
+            .annotation('runbook', runbook)
+            .topic(topic)
+---
+apiVersion: kapacitor.dev/v1alpha1
+kind: KapacitorTask
+metadata:
+  name: kubernetes-job-failed
+spec:
+  template: kubernetes-job-failed
+  dbrps:
+  - db: telegraf
+    rp: autogen
+  enabled: true
+---
+apiVersion: kapacitor.dev/v1alpha1
+kind: KapacitorTemplate
+metadata:
   name: kubernetes-node-not-ready
 spec:
   script: |
-    // A node is not ready, or its kubelet does not report. Input: kube_inventory.
+    // A node is not ready, or its kubelet does not report. A node that was cordoned first is left out,
+    // because it is being serviced or removed. Input: kube_inventory.
 
     // How long the condition must hold.
     var hold = 10m
@@ -787,12 +1061,13 @@ spec:
 
     stream
         |from('kubernetes_node')
-            .where(lambda: isPresent("condition") AND "condition" == 'Ready' AND filter)
-            .groupBy('node_name')
+            .where(lambda: (isPresent("condition") AND "condition" == 'Ready' OR isPresent("spec_unschedulable") AND "spec_unschedulable" == 1) AND filter)
+            .groupBy('cluster', 'node_name')
         |alert()
-            .id('{{ .TaskName }}/{{ index .Tags "node_name" }}')
+            .id('{{ .TaskName }}/{{ with index .Tags "cluster" }}{{ . }}/{{ end }}{{ index .Tags "node_name" }}')
             .message('Node {{ index .Tags "node_name" }} {{ if eq .Level "OK" }}is ready{{ else }}is not ready{{ end }}')
-            .warn(lambda: "status" != 'True')
+            // The point that reports a cordon has no status, and so restarts the timer.
+            .warn(lambda: isPresent("status") AND "status" != 'True')
             .for(hold)
             .keepFor(keep)
             .expire(expire)
@@ -805,6 +1080,57 @@ metadata:
   name: kubernetes-node-not-ready
 spec:
   template: kubernetes-node-not-ready
+  dbrps:
+  - db: telegraf
+    rp: autogen
+  enabled: true
+---
+apiVersion: kapacitor.dev/v1alpha1
+kind: KapacitorTemplate
+metadata:
+  name: kubernetes-pod-not-ready
+spec:
+  script: |
+    // A container runs, but does not pass its readiness probe. Input: kube_inventory.
+
+    // How long the condition must hold.
+    var hold = 15m
+
+    // How long the condition must be false before the alert recovers.
+    var keep = 5m
+
+    // The alert ends when its series has had no points for this long. 0s means never.
+    var expire = 5m
+
+    // Limits the rule to some points, by any of their tags.
+    var filter = lambda: TRUE
+
+    // A link that messages show.
+    var runbook = ''
+
+    // The topic of the alerts.
+    var topic = 'alerts'
+
+    stream
+        |from('kubernetes_pod_container')
+            .where(lambda: isPresent("phase") AND filter)
+            .groupBy('cluster', 'namespace', 'pod_name', 'container_name')
+        |alert()
+            .id('{{ .TaskName }}/{{ with index .Tags "cluster" }}{{ . }}/{{ end }}{{ index .Tags "namespace" }}/{{ index .Tags "pod_name" }}/{{ index .Tags "container_name" }}')
+            .message('Container {{ index .Tags "container_name" }} of pod {{ index .Tags "namespace" }}/{{ index .Tags "pod_name" }} {{ if eq .Level "OK" }}is ready or has stopped{{ else }}is not ready{{ end }}')
+            .warn(lambda: "phase" == 'Running' AND "state" == 'running' AND "readiness" == 'unready')
+            .for(hold)
+            .keepFor(keep)
+            .expire(expire)
+            .annotation('runbook', runbook)
+            .topic(topic)
+---
+apiVersion: kapacitor.dev/v1alpha1
+kind: KapacitorTask
+metadata:
+  name: kubernetes-pod-not-ready
+spec:
+  template: kubernetes-pod-not-ready
   dbrps:
   - db: telegraf
     rp: autogen
@@ -826,7 +1152,7 @@ spec:
     var keep = 5m
 
     // The alert ends when its series has had no points for this long. 0s means never.
-    var expire = 15m
+    var expire = 5m
 
     // Limits the rule to some points, by any of their tags.
     var filter = lambda: TRUE
@@ -840,9 +1166,9 @@ spec:
     stream
         |from('kubernetes_pod_container')
             .where(lambda: isPresent("phase") AND filter)
-            .groupBy('namespace', 'pod_name')
+            .groupBy('cluster', 'namespace', 'pod_name')
         |alert()
-            .id('{{ .TaskName }}/{{ index .Tags "namespace" }}/{{ index .Tags "pod_name" }}')
+            .id('{{ .TaskName }}/{{ with index .Tags "cluster" }}{{ . }}/{{ end }}{{ index .Tags "namespace" }}/{{ index .Tags "pod_name" }}')
             .message('Pod {{ index .Tags "namespace" }}/{{ index .Tags "pod_name" }} {{ if eq .Level "OK" }}has started{{ else }}does not start{{ end }}')
             .warn(lambda: "phase" == 'Pending')
             .for(hold)
@@ -857,6 +1183,112 @@ metadata:
   name: kubernetes-pod-pending
 spec:
   template: kubernetes-pod-pending
+  dbrps:
+  - db: telegraf
+    rp: autogen
+  enabled: true
+---
+apiVersion: kapacitor.dev/v1alpha1
+kind: KapacitorTemplate
+metadata:
+  name: kubernetes-statefulset-degraded
+spec:
+  script: |
+    // A StatefulSet lacks ready pods, and no rollout makes progress. Input: kube_inventory.
+
+    // How long it must make no progress. Keep this longer than one pod takes to become ready.
+    var hold = 15m
+
+    // How long the condition must be false before the alert recovers.
+    var keep = 5m
+
+    // The alert ends when its series has had no points for this long. 0s means never.
+    var expire = 5m
+
+    // Limits the rule to some points, by any of their tags.
+    var filter = lambda: TRUE
+
+    // A link that messages show.
+    var runbook = ''
+
+    // The topic of the alerts.
+    var topic = 'alerts'
+
+    stream
+        |from('kubernetes_statefulset')
+            .where(filter)
+            .groupBy('cluster', 'namespace', 'statefulset_name')
+        // A rollout makes progress whenever it updates a pod.
+        |derivative('replicas_updated')
+            .as('progress')
+        |alert()
+            .id('{{ .TaskName }}/{{ with index .Tags "cluster" }}{{ . }}/{{ end }}{{ index .Tags "namespace" }}/{{ index .Tags "statefulset_name" }}')
+            .message('StatefulSet {{ index .Tags "namespace" }}/{{ index .Tags "statefulset_name" }} has {{ index .Fields "replicas_ready" }} of {{ index .Fields "spec_replicas" }} pods ready')
+            .warn(lambda: "replicas_ready" < "spec_replicas" AND "progress" == 0.0)
+            .for(hold)
+            .keepFor(keep)
+            .expire(expire)
+            .annotation('runbook', runbook)
+            .topic(topic)
+---
+apiVersion: kapacitor.dev/v1alpha1
+kind: KapacitorTask
+metadata:
+  name: kubernetes-statefulset-degraded
+spec:
+  template: kubernetes-statefulset-degraded
+  dbrps:
+  - db: telegraf
+    rp: autogen
+  enabled: true
+---
+apiVersion: kapacitor.dev/v1alpha1
+kind: KapacitorTemplate
+metadata:
+  name: kubernetes-statefulset-down
+spec:
+  script: |
+    // A StatefulSet should have pods, but none is ready. Input: kube_inventory.
+
+    // How long the condition must hold.
+    var hold = 5m
+
+    // How long the condition must be false before the alert recovers.
+    var keep = 5m
+
+    // The alert ends when its series has had no points for this long. 0s means never.
+    var expire = 15m
+
+    // Limits the rule to some points, by any of their tags.
+    var filter = lambda: TRUE
+
+    // A link that messages show.
+    var runbook = ''
+
+    // The topic of the alerts.
+    var topic = 'alerts'
+
+    stream
+        |from('kubernetes_statefulset')
+            .where(filter)
+            .groupBy('cluster', 'namespace', 'statefulset_name')
+        |alert()
+            .id('{{ .TaskName }}/{{ with index .Tags "cluster" }}{{ . }}/{{ end }}{{ index .Tags "namespace" }}/{{ index .Tags "statefulset_name" }}')
+            .message('StatefulSet {{ index .Tags "namespace" }}/{{ index .Tags "statefulset_name" }} {{ if eq .Level "OK" }}is ready or scaled to zero{{ else }}has no ready pod{{ end }}')
+            // The timer restarts if the object has been deleted and created again.
+            .crit(lambda: (!isPresent("created") OR rate("created") == 0.0) AND "replicas_ready" == 0 AND "spec_replicas" > 0)
+            .for(hold)
+            .keepFor(keep)
+            .expire(expire)
+            .annotation('runbook', runbook)
+            .topic(topic)
+---
+apiVersion: kapacitor.dev/v1alpha1
+kind: KapacitorTask
+metadata:
+  name: kubernetes-statefulset-down
+spec:
+  template: kubernetes-statefulset-down
   dbrps:
   - db: telegraf
     rp: autogen

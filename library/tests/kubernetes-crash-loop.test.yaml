@@ -16,7 +16,7 @@ tests:
   - kubernetes_pod_container,namespace=shop,pod_name=other,container_name=app,phase=Running state_code=0i at 5s every 10s for 1h
   alerts:
   - WARNING kubernetes-crash-loop/shop/cart-1/app at 15m5s
-  - OK kubernetes-crash-loop/shop/cart-1/app at 44m55s
+  - OK kubernetes-crash-loop/shop/cart-1/app at 34m55s
 
 - name: a few crashes, finished jobs and the conditions of pods do not alert
   points:
@@ -26,3 +26,13 @@ tests:
   - kubernetes_pod_container,namespace=shop,pod_name=cart-1,container_name=app,phase=Running state_code=0i at 11m every 10s for 30m
   - kubernetes_pod_container,namespace=shop,pod_name=job,container_name=app,phase=Failed state_reason="Error",state_code=1i every 10s for 40m
   - kubernetes_pod_container,namespace=shop,pod_name=cart-1,container_name=app,condition=Ready,status=True status_condition=1i every 10s for 40m
+
+- name: finds the faults in what a real Telegraf has sent, and nothing else
+  points:
+  - file: ../samples/kubernetes.lp
+  alerts:
+  - WARNING kubernetes-crash-loop/prod/shop/worker-7b995cdfd-t7lrp/worker at 18m
+
+- name: a container that has failed once and is not restarted does not alert
+  points:
+  - kubernetes_pod_container,namespace=shop,pod_name=report-1,container_name=app,phase=Running,state=terminated restarts_total=0i,state_reason="Error" every 10s for 30m

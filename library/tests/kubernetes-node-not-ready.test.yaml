@@ -26,3 +26,17 @@ tests:
   - kubernetes_node,node_name=n1,condition=Ready,status=True status_condition=1i at 11m every 10s for 30m
   - kubernetes_node,node_name=n1,condition=DiskPressure,status=False status_condition=0i every 10s for 40m
   - kubernetes_node node_count=3i every 10s for 40m
+
+- name: nodes that an autoscaler removes do not alert, however long a cordoned one takes
+  points:
+  - kubernetes_node,node_name=cordoned,condition=Ready,status=Unknown status_condition=2i every 10s for 30m
+  - kubernetes_node,node_name=cordoned spec_unschedulable=1i every 10s for 30m
+  - kubernetes_node,node_name=tainted,condition=Ready,status=Unknown status_condition=2i every 10s for 8m
+  - kubernetes_node,node_name=tainted spec_unschedulable=0i every 10s for 8m
+  - kubernetes_node,node_name=n1,condition=Ready,status=True status_condition=1i every 10s for 1h
+
+- name: finds the faults in what a real Telegraf has sent, and nothing else
+  points:
+  - file: ../samples/kubernetes.lp
+  alerts:
+  - WARNING kubernetes-node-not-ready/prod/node3 at 14m

@@ -16,7 +16,7 @@ tests:
   - kubernetes_pod_container,namespace=shop,pod_name=other,container_name=app,phase=Running state_code=0i at 5s every 10s for 1h
   alerts:
   - WARNING kubernetes-pod-pending/shop/cart-1 at 15m5s
-  - OK kubernetes-pod-pending/shop/cart-1 at 44m55s
+  - OK kubernetes-pod-pending/shop/cart-1 at 34m55s
 
 - name: normal starts and the conditions of pods do not alert
   points:
@@ -25,3 +25,9 @@ tests:
   - kubernetes_pod_container,namespace=shop,pod_name=cart-1,container_name=app,phase=Pending state_code=3i at 9m every 10s for 2m
   - kubernetes_pod_container,namespace=shop,pod_name=cart-1,container_name=app,phase=Running state_code=0i at 11m every 10s for 30m
   - kubernetes_pod_container,namespace=shop,pod_name=cart-1,container_name=app,condition=Ready,status=True status_condition=1i every 10s for 40m
+
+- name: finds the faults in what a real Telegraf has sent, and nothing else
+  points:
+  - file: ../samples/kubernetes.lp
+  alerts:
+  - WARNING kubernetes-pod-pending/prod/shop/web-587ffbd785-d4zmk at 18m

@@ -128,7 +128,7 @@ fn the_readme_lists_every_rule_with_its_vars() {
     }
 }
 
-/// `UPDATE=1` writes the file.
+/// `UPDATE=1` writes the files.
 #[test]
 fn the_kubernetes_resources_are_those_of_the_folder() {
     let mut fresh =
@@ -152,9 +152,10 @@ fn the_kubernetes_resources_are_those_of_the_folder() {
             let _ = write!(fresh, "---\n{}", serde_yaml::to_string(&resource).expect("YAML"));
         }
     }
-    if std::env::var_os("UPDATE").is_some() {
-        std::fs::write(path("kubernetes.yaml"), &fresh).expect("written");
+    for file in ["kubernetes.yaml", "../charts/kapacitor/files/library.yaml"] {
+        if std::env::var_os("UPDATE").is_some() {
+            std::fs::write(path(file), &fresh).expect("written");
+        }
+        assert!(read(file) == fresh, "library/{file} is out of date: run this test with UPDATE=1");
     }
-    let is_current = read("kubernetes.yaml") == fresh;
-    assert!(is_current, "library/kubernetes.yaml is out of date: run this test with UPDATE=1");
 }

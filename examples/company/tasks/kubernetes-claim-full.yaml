@@ -1,0 +1,2 @@
+template-id: kubernetes-claim-full
+dbrps: [telegraf.autogen]

@@ -1,0 +1,2 @@
+template-id: kubernetes-claim-unbound
+dbrps: [telegraf.autogen]

@@ -1,0 +1,2 @@
+template-id: kubernetes-daemonset-degraded
+dbrps: [telegraf.autogen]

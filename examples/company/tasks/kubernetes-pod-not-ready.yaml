@@ -1,0 +1,2 @@
+template-id: kubernetes-pod-not-ready
+dbrps: [telegraf.autogen]

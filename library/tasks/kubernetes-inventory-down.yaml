@@ -1,0 +1,2 @@
+template-id: kubernetes-inventory-down
+dbrps: [telegraf.autogen]

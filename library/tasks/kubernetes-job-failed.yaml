@@ -1,0 +1,2 @@
+template-id: kubernetes-job-failed
+dbrps: [telegraf.autogen]

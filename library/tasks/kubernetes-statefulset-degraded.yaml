@@ -1,0 +1,2 @@
+template-id: kubernetes-statefulset-degraded
+dbrps: [telegraf.autogen]

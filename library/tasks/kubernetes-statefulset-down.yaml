@@ -1,0 +1,2 @@
+template-id: kubernetes-statefulset-down
+dbrps: [telegraf.autogen]

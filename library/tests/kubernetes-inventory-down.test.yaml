@@ -1,0 +1,45 @@
+script: ../templates/kubernetes-inventory-down.tick
+
+tests:
+- name: alerts for the Kubernetes whose Telegraf has stopped, and recovers
+  points:
+  - kubernetes_node,cluster=prod node_count=3i at 5s every 30s for 9m
+  - kubernetes_node,cluster=prod node_count=3i at 21m5s every 30s for 15m
+  - kubernetes_node,cluster=staging node_count=3i at 5s every 30s for 36m
+  alerts:
+  - alert: CRITICAL kubernetes-inventory-down/prod at 12m
+    message: 'Telegraf reports nothing about Kubernetes: it is down, or cannot reach the API server'
+  - OK kubernetes-inventory-down/prod at 24m
+
+- name: a Kubernetes needs no name, and a restart of Telegraf does not alert
+  points:
+  - kubernetes_node node_count=3i at 5s every 30s for 5m
+  - kubernetes_node node_count=3i at 7m5s every 30s for 5m
+  until: 16m
+  alerts:
+  - CRITICAL kubernetes-inventory-down at 15m
+
+- name: what a real Telegraf has sent does not alert
+  points:
+  - file: ../samples/kubernetes.lp
+
+- name: a required Telegraf alerts until its first points arrive
+  vars: {required: true}
+  points:
+  - kubernetes_node,cluster=prod node_count=3i at 10m5s every 30s for 20m
+  alerts:
+  - CRITICAL kubernetes-inventory-down at 6m
+  - OK kubernetes-inventory-down at 12m
+
+- name: so does one without a name
+  vars: {required: true}
+  points:
+  - kubernetes_node node_count=3i at 10m5s every 30s for 20m
+  alerts:
+  - CRITICAL kubernetes-inventory-down at 6m
+  - OK kubernetes-inventory-down at 12m
+
+- name: a required Telegraf that starts in time does not alert
+  vars: {required: true}
+  points:
+  - kubernetes_node,cluster=prod node_count=3i at 1m every 30s for 20m
