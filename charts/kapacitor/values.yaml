@@ -36,6 +36,60 @@ influxdb:
 # More InfluxDBs, in the form of spec.influxdb[]. The one above stays the default.
 moreInfluxdbs: []
 
+telegraf:
+  # Run Telegraf, which may list nodes, workloads, pods and claims in all namespaces, and sends
+  # their state to the members and to influxdb.urls.
+  enabled: false
+  # Its image.
+  image: docker.io/library/telegraf:1.37
+  # Time between two readings; at most 1m for the library's rules.
+  interval: 30s
+  # Name of this Kubernetes, such as production. Points and alerts get it as the tag `cluster`.
+  cluster: ""
+  # Database of the points. If several Kubernetes clusters share an InfluxDB, give each its own.
+  database: kubernetes
+  # Secret with the keys username and password of a user with the permission write_points; needed
+  # with http.authEnabled.
+  loginSecret: ""
+  # More of telegraf.conf, such as an [[inputs.http_response]] for the rule http-down.
+  extraConfig: ""
+  # Requests and limits. Telegraf holds all pods in memory while it reads them.
+  resources: {requests: {cpu: 20m, memory: 128Mi}, limits: {memory: 1Gi}}
+  # Node selector of its pod.
+  nodeSelector: {}
+  # Tolerations of its pod.
+  tolerations: []
+  nodes:
+    # Also run it on each node, for CPU, memory, the kubelet's disk, and how full volumes are. It
+    # may then read the statistics of the kubelets.
+    enabled: false
+    # Requests and limits of each pod.
+    resources: {requests: {cpu: 10m, memory: 64Mi}, limits: {memory: 256Mi}}
+    # The nodes to run on.
+    nodeSelector: {kubernetes.io/os: linux}
+    # Tolerations of the pods.
+    tolerations: [{operator: Exists}]
+
+library:
+  # Install the library of rules, as KapacitorTemplates and KapacitorTasks. They read
+  # telegraf.database, or without this chart's Telegraf the database telegraf.
+  enabled: false
+  # Changes by the name of a rule: vars, enabled or dbrps, such as
+  # {kubernetes-deployment-down: {vars: {hold: 2m}}}.
+  rules: {}
+
+handler:
+  # Send the library's alerts, and the cluster's own problems, to one URL.
+  enabled: false
+  # slack, post (JSON for any webhook), or another kind with the option url, such as discord.
+  kind: slack
+  # Secret with the key url.
+  existingSecret: ""
+  # Further options, such as {channel: "#ops"}.
+  options: {}
+  # Grouping and reminders.
+  notify: {group-by: [alertname], repeat: 4h}
+
 # Files for the load directory of every member, by name.
 load:
   # Tasks: NAME.tick, or YAML that makes a task of a template.
@@ -115,7 +169,7 @@ externalUrl: ""
 service: {}
 
 ingress:
-  # Create an Ingress for the host of externalUrl. It leads to the status page and the whole HTTP
+  # Create an Ingress for the host and path of externalUrl. It leads to the status page and the whole HTTP
   # API.
   enabled: false
   # Ingress class; empty: the default one.

@@ -81,6 +81,8 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version }}
 {{- if $v.influxdb.urls }}
 {{- $one := dict "name" $v.influxdb.name "urls" $v.influxdb.urls "default" true }}
 {{- with $v.influxdb.existingSecret }}{{ $_ := set $one "credentialsSecretRef" (dict "name" .) }}{{ end }}
+{{- /* Telegraf writes to the members itself, so a subscription would bring each point again. */}}
+{{- if $v.telegraf.enabled }}{{ $_ := set $one "excludedSubscriptions" (dict $v.telegraf.database (list "autogen")) }}{{ end }}
 {{- $influxdbs = append $influxdbs (mergeOverwrite $one (deepCopy $v.influxdb.extra)) }}
 {{- end }}
 {{- with concat $influxdbs $v.moreInfluxdbs }}{{ $_ := set $spec "influxdb" . }}{{ end }}
@@ -105,7 +107,12 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version }}
 {{- $policy := dict "enabled" $v.networkPolicy.enabled }}
 {{- with $v.networkPolicy.peers }}
 {{- $test := dict "app.kubernetes.io/name" "kapacitor-test" "app.kubernetes.io/instance" $name }}
-{{- $_ := set $policy "peers" (append . (dict "podSelector" (dict "matchLabels" $test))) }}
+{{- $peers := append . (dict "podSelector" (dict "matchLabels" $test)) }}
+{{- if $v.telegraf.enabled }}
+{{- $telegraf := dict "app.kubernetes.io/name" "kapacitor-telegraf" "app.kubernetes.io/instance" $name }}
+{{- $peers = append $peers (dict "podSelector" (dict "matchLabels" $telegraf)) }}
+{{- end }}
+{{- $_ := set $policy "peers" $peers }}
 {{- end }}
 {{- $_ := set $spec "networkPolicy" $policy }}
 {{- with $v.podMonitor }}

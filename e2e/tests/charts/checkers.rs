@@ -12,8 +12,8 @@ use super::tool::{output, root};
 /// Versions of Kubernetes that the charts are for.
 const VERSIONS: [&str; 8] = ["1.30", "1.31", "1.32", "1.33", "1.34", "1.35", "1.36", "1.37"];
 
-/// Accepted findings of checkov: check, kind, reason.
-const EXPLAINED: [(&str, &str, &str); 15] = [
+/// Accepted findings of checkov: check, kind, reason. All workloads of Telegraf count as one kind.
+const EXPLAINED: [(&str, &str, &str); 23] = [
     ("CKV_K8S_8", "Pod", "a test that ends is not probed"),
     ("CKV_K8S_9", "Pod", "a test that ends is not probed"),
     (
@@ -37,6 +37,14 @@ const EXPLAINED: [(&str, &str, &str); 15] = [
     ("CKV_K8S_43", "Pod", "image.digest is a value; a release's chart names its tag"),
     ("CKV_K8S_155", "ClusterRole", "the operator writes its certificate into its own webhook only"),
     ("CKV2_K8S_6", "Pod", "a test that ends; nothing connects to it"),
+    ("CKV_K8S_8", "Telegraf", "a rule of the library pages if it stops reporting"),
+    ("CKV_K8S_9", "Telegraf", "it listens on no port"),
+    ("CKV_K8S_11", "Telegraf", "a limit would throttle each reading; it has a request"),
+    ("CKV_K8S_15", "Telegraf", "it must be able to restart while its registry is down"),
+    ("CKV_K8S_35", "Telegraf", "its configuration takes logins from the environment"),
+    ("CKV_K8S_38", "Telegraf", "it reads from Kubernetes: that is what it is for"),
+    ("CKV_K8S_43", "Telegraf", "telegraf.image is a value, and may have a digest"),
+    ("CKV2_K8S_6", "Telegraf", "it listens on no port"),
 ];
 
 /// A program of the checkers.
@@ -80,7 +88,8 @@ fn checkov_finds_nothing_that_is_not_explained() {
     for finding in failed {
         let check = text(&finding["check_id"]);
         let resource = text(&finding["resource"]);
-        let kind = resource.split('.').next().unwrap_or_default().to_owned();
+        let kind = resource.split('.').next().unwrap_or_default();
+        let kind = if resource.contains("-telegraf") { "Telegraf" } else { kind }.to_owned();
         let explained = EXPLAINED.iter().any(|(c, k, _)| (*c, *k) == (&check, &kind));
         let file = text(&finding["file_path"]);
         let name = text(&finding["check_name"]);

@@ -12,7 +12,15 @@ import sys
 import kubernetes_validate
 import yaml
 
-OURS = {'CustomResourceDefinition', 'HTTPRoute', 'KapacitorCluster', 'PodMonitor', 'PrometheusRule', 'ServiceMonitor'}
+OURS = {
+    'CustomResourceDefinition',
+    'HTTPRoute',
+    'KapacitorCluster',
+    'KapacitorHandler',
+    'PodMonitor',
+    'PrometheusRule',
+    'ServiceMonitor',
+}
 checks = 0
 wrong = []
 for path in sorted(pathlib.Path(sys.argv[1]).glob('*.yaml')):

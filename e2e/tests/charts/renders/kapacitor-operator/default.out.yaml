@@ -385,11 +385,11 @@ spec:
           type: RuntimeDefault
       containers:
         - name: operator
-          image: "kapacitor/kapacitor-operator:0.1.0"
+          image: "localhost/kapacitor-operator:0.1.0"
           imagePullPolicy: IfNotPresent
           args:
             - run
-            - --image=kapacitor/kapacitord:0.1.0
+            - --image=localhost/kapacitord:0.1.0
             - --namespaces=
             - --allow-unsafe-pods=false
             - --webhook=demo-kapacitor-operator-webhook
@@ -498,7 +498,7 @@ spec:
       type: RuntimeDefault
   containers:
     - name: check
-      image: "kapacitor/kapacitor-operator:0.1.0"
+      image: "localhost/kapacitor-operator:0.1.0"
       imagePullPolicy: IfNotPresent
       args:
         - check

@@ -268,11 +268,11 @@ spec:
           type: RuntimeDefault
       containers:
         - name: operator
-          image: "kapacitor/kapacitor-operator:0.1.0"
+          image: "localhost/kapacitor-operator:0.1.0"
           imagePullPolicy: IfNotPresent
           args:
             - run
-            - --image=kapacitor/kapacitord:0.1.0
+            - --image=localhost/kapacitord:0.1.0
             - --namespaces=alerts,other
             - --allow-unsafe-pods=false
             - --listen=0.0.0.0:8080
@@ -347,7 +347,7 @@ spec:
       type: RuntimeDefault
   containers:
     - name: check
-      image: "kapacitor/kapacitor-operator:0.1.0"
+      image: "localhost/kapacitor-operator:0.1.0"
       imagePullPolicy: IfNotPresent
       args:
         - check

@@ -23,7 +23,7 @@ spec:
     - host: "kapacitor.example.com"
       http:
         paths:
-          - path: /
+          - path: "/"
             pathType: Prefix
             backend:
               service:
@@ -84,7 +84,7 @@ spec:
       type: RuntimeDefault
   containers:
     - name: kapacitorctl
-      image: "kapacitor/kapacitord:0.1.0"
+      image: "localhost/kapacitord:0.1.0"
       imagePullPolicy: IfNotPresent
       command: [/usr/bin/kapacitorctl]
       args: [-url, "http://demo:9092", member, list]

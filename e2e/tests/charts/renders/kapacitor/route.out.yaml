@@ -22,10 +22,6 @@ spec:
   rules:
     - matches:
         - path: {type: PathPrefix, value: "/kapacitor"}
-      filters:
-        - type: URLRewrite
-          urlRewrite:
-            path: {type: ReplacePrefixMatch, replacePrefixMatch: /}
       backendRefs:
         - {name: demo, port: 9092}
 ---
@@ -79,7 +75,7 @@ spec:
       type: RuntimeDefault
   containers:
     - name: kapacitorctl
-      image: "kapacitor/kapacitord:0.1.0"
+      image: "localhost/kapacitord:0.1.0"
       imagePullPolicy: IfNotPresent
       command: [/usr/bin/kapacitorctl]
       args: [-url, "http://demo:9092", member, list]

@@ -57,7 +57,7 @@ spec:
       type: RuntimeDefault
   containers:
     - name: kapacitorctl
-      image: "kapacitor/kapacitord:0.1.0"
+      image: "localhost/kapacitord:0.1.0"
       imagePullPolicy: IfNotPresent
       command: [/usr/bin/kapacitorctl]
       args: [-url, "https://demo-0.demo-members.ns.svc.k8s.example.com:9092", -caCert, /tls/ca.crt, member, list]

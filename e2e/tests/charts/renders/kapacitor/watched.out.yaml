@@ -995,7 +995,7 @@ spec:
       type: RuntimeDefault
   containers:
     - name: kapacitorctl
-      image: "kapacitor/kapacitord:0.1.0"
+      image: "localhost/kapacitord:0.1.0"
       imagePullPolicy: IfNotPresent
       command: [/usr/bin/kapacitorctl]
       args: [-url, "http://demo:9092", member, list]

@@ -1,0 +1,2 @@
+# handler.existingSecret must name a Secret
+handler: {enabled: true}

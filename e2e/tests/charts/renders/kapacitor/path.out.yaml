@@ -1,0 +1,92 @@
+---
+# Source: kapacitor/templates/ingress.yaml
+apiVersion: networking.k8s.io/v1
+kind: Ingress
+metadata:
+  name: demo
+  namespace: ns
+  labels:
+    app.kubernetes.io/instance: demo
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: kapacitor-cluster
+    app.kubernetes.io/version: 0.1.0
+    helm.sh/chart: kapacitor-0.1.0
+spec:
+  tls:
+    - hosts: ["tools.example.com"]
+  rules:
+    - host: "tools.example.com"
+      http:
+        paths:
+          - path: "/kapacitor"
+            pathType: Prefix
+            backend:
+              service:
+                name: demo
+                port: {name: http}
+---
+# Source: kapacitor/templates/cluster.yaml
+apiVersion: kapacitor.dev/v1alpha1
+kind: KapacitorCluster
+metadata:
+  name: demo
+  namespace: ns
+  labels:
+    app.kubernetes.io/name: kapacitor-cluster
+    app.kubernetes.io/instance: demo
+    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: kapacitor-0.1.0
+spec:
+  externalUrl: https://tools.example.com/kapacitor
+  networkPolicy:
+    enabled: true
+  podDisruptionBudget:
+    enabled: true
+  storage:
+    size: 8Gi
+---
+# Source: kapacitor/templates/tests/members.yaml
+# `helm test`: the Service answers and the members list one another. It says nothing of readiness:
+# kubectl get kc does.
+apiVersion: v1
+kind: Pod
+metadata:
+  name: demo-test
+  namespace: ns
+  labels:
+    app.kubernetes.io/name: kapacitor-test
+    app.kubernetes.io/instance: demo
+    app.kubernetes.io/managed-by: kapacitor-operator
+  annotations:
+    helm.sh/hook: test
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+spec:
+  # The chart cannot know the operator's memberImage. The operator puts in the members' image, and
+  # opens this gate.
+  schedulingGates:
+    - name: kapacitor.dev/member-image
+  restartPolicy: Never
+  automountServiceAccountToken: false
+  enableServiceLinks: false
+  securityContext:
+    runAsNonRoot: true
+    seccompProfile:
+      type: RuntimeDefault
+  containers:
+    - name: kapacitorctl
+      image: "localhost/kapacitord:0.1.0"
+      imagePullPolicy: IfNotPresent
+      command: [/usr/bin/kapacitorctl]
+      args: [-url, "http://demo:9092", member, list]
+      resources:
+        requests:
+          cpu: 10m
+          memory: 16Mi
+        limits:
+          memory: 64Mi
+      securityContext:
+        allowPrivilegeEscalation: false
+        readOnlyRootFilesystem: true
+        capabilities:
+          drop: [ALL]
