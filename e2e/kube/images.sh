@@ -14,6 +14,8 @@ load() { # NAME OPTION...
 for name in kapacitord kapacitor-operator; do load $name --target $name --programs "$programs"; done
 # The members' image under another name, for changes of image.
 images tag --force localhost/kapacitord:e2e localhost/kapacitord:other >/dev/null
+# A stand-in for Telegraf, which only waits.
+load telegraf --user 0:0 --entrypoint /usr/bin/telegraf "$KUBE_BIN/pause=/usr/bin/telegraf"
 debian() { # PROGRAM: with the libraries that it was linked to
     local program libraries
     program=$(command -v "$1")

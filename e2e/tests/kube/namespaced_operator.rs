@@ -2,5 +2,6 @@
 
 mod cert_manager;
 mod dashboards;
+mod deleted_namespace;
 mod helm_and_rights;
 mod leadership;

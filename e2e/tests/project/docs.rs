@@ -24,6 +24,19 @@ fn every_field_of_the_resource_is_documented() {
 }
 
 #[test]
+fn the_readme_shows_the_main_path() {
+    let readme = read("README.md");
+    for step in [
+        "helm install kapacitor-operator charts/kapacitor-operator",
+        "kind: KapacitorCluster",
+        "kubectl scale kc/demo",
+        "kubectl exec demo-0 -- kapacitorctl member list\nState: initialized",
+    ] {
+        assert!(readme.contains(step), "README.md must show: {step}");
+    }
+}
+
+#[test]
 fn every_page_is_in_the_table_of_contents() {
     let contents = read("docs/SUMMARY.md");
     for page in files::directly_in("docs", "md") {

@@ -163,10 +163,13 @@ fn subscriptions_are_dropped_in_an_influxdb_that_leaves_the_spec() {
     await_recorded(&[&address]);
     await_subscriptions(&cluster, &influx, 1);
 
-    must(cluster.apply_spec(&spec.replace("influxdb:8086", "influxdb:1")));
+    cluster.patch(&json!({"influxdb": null}));
     await_subscriptions(&cluster, &influx, 0);
 
-    // One that does not respond is given up after its deadline.
+    // One that no longer responds is given up after its deadline.
+    must(cluster.apply_spec(&spec));
+    cluster.await_sync(1);
+    namespace.stop_influxdb();
     cluster.patch(&json!({"influxdb": null}));
     cluster.await_event("SubscriptionsOrphaned");
     await_recorded(&[]);

@@ -47,6 +47,8 @@ fn changes_of_configuration_and_image_roll_one_at_a_time() {
     await_roll(&cluster, &before);
     cluster.await_sync(3);
     assert_eq!((cluster.cluster_id(3), cluster.member_ids(3)), ids, "membership is unchanged");
+    cluster.await_event("UpdateStarted");
+    cluster.await_event("UpdateFinished");
 
     // The same programs under another name. `Ready` means that the change is rolled out.
     cluster.patch(&json!({"image": {"tag": "other"}}));

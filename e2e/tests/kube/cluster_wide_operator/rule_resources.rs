@@ -81,7 +81,11 @@ fn a_rule_that_does_not_work_is_loud_until_it_is_corrected() {
 
     for (kind, name, _, reason) in broken {
         let resource = await_reason(&namespace, kind, name, reason);
-        assert_eq!(true_conditions(&resource), ["Accepted", "Stalled"], "{name}");
+        let expected = match reason {
+            "CannotDeliver" => &["Accepted", "Ready", "DeliveryFailing"][..],
+            _ => &["Accepted", "Stalled"],
+        };
+        assert_eq!(true_conditions(&resource), expected, "{name}");
         let series = format!(
             "definition_ready{{kind=\"{kind}\",name=\"{name}\",namespace=\"{}\",reason=\"{reason}\"}} 0",
             namespace.name

@@ -93,7 +93,7 @@ fn a_refused_login_shows_as_a_problem_until_it_is_right() {
     login(&namespace, "root", "wrong-word");
     let cluster = Cluster::apply(&namespace, &signed_in());
     cluster.await_message("ProblemFree", "False", "(influxdb)");
-    cluster.await_sync(1);
+    cluster.await_condition("Ready", "False", "WaitingForInfluxDB");
     let seen = (cluster.resource().to_string(), format!("{:?}", namespace.events()));
     let said = must(kubectl(&[
         "-n",
