@@ -964,8 +964,7 @@ spec:
         |deadman(0.0, interval, lambda: required OR isPresent("cluster"))
             .id('{{ .TaskName }}{{ with index .Tags "cluster" }}/{{ . }}{{ end }}')
             .message('Telegraf {{ if eq .Level "OK" }}reports about Kubernetes again{{ else }}reports nothing about Kubernetes: it is down, or cannot reach the API server{{ end }}')
-            // The alert for no points at all gets only one OK, which any other value would hold back.
-            .keepFor(0s)
+            .keepFor(interval)
             .expire(expire)
             .annotation('runbook', runbook)
             .topic(topic)

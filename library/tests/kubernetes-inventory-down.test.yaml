@@ -9,7 +9,7 @@ tests:
   alerts:
   - alert: CRITICAL kubernetes-inventory-down/prod at 12m
     message: 'Telegraf reports nothing about Kubernetes: it is down, or cannot reach the API server'
-  - OK kubernetes-inventory-down/prod at 24m
+  - OK kubernetes-inventory-down/prod at 27m
 
 - name: a Kubernetes needs no name, and a restart of Telegraf does not alert
   points:
@@ -29,7 +29,7 @@ tests:
   - kubernetes_node,cluster=prod node_count=3i at 10m5s every 30s for 20m
   alerts:
   - CRITICAL kubernetes-inventory-down at 6m
-  - OK kubernetes-inventory-down at 12m
+  - OK kubernetes-inventory-down at 15m
 
 - name: so does one without a name
   vars: {required: true}
@@ -37,7 +37,7 @@ tests:
   - kubernetes_node node_count=3i at 10m5s every 30s for 20m
   alerts:
   - CRITICAL kubernetes-inventory-down at 6m
-  - OK kubernetes-inventory-down at 12m
+  - OK kubernetes-inventory-down at 15m
 
 - name: a required Telegraf that starts in time does not alert
   vars: {required: true}

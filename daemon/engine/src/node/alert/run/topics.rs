@@ -120,12 +120,12 @@ impl Evaluator {
         if is_orphan {
             let mut slot = None;
             self.read_topics(&mut slot, point, out);
-            self.advance(
-                &mut slot,
-                Judgement::default(),
-                Subject { point, batch: None, is_late: false },
-                out,
-            );
+
+            // This group gets no further count, so `.keepFor()` would hold it for ever.
+            let keeping = self.keeping.take();
+            let subject = Subject { point, batch: None, is_late: false };
+            self.advance(&mut slot, Judgement::default(), subject, out);
+            self.keeping = keeping;
         }
     }
 }
