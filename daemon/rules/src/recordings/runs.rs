@@ -123,9 +123,13 @@ impl<T: Clone + Serialize + DeserializeOwned + Send + 'static> Runs<T> {
 
     /// Returns a fraction from 0 to 1.
     pub fn progress(&self, run: &BackgroundRun<T>) -> f64 {
+        if run.status != RunStatus::Running {
+            return 1.0;
+        }
+        // The run may have ended since this copy was made. The copy must not say both.
         let running = self.running.lock();
-        let control = running.get(&run.id).filter(|_| run.status == RunStatus::Running);
-        control.map_or(1.0, |control| control.progress.load(Ordering::Relaxed) as f64 / 1000.0)
+        let control = running.get(&run.id);
+        control.map_or(0.0, |control| control.progress.load(Ordering::Relaxed) as f64 / 1000.0)
     }
 
     pub(super) fn put(&self, run: BackgroundRun<T>) -> Result<(), StoreError> {
