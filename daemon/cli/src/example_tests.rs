@@ -79,13 +79,20 @@ fn run_for_team(mut suite: Json, rule: &str, team: &str) -> String {
     suite["script"] = json!(path(EXAMPLE).join(format!("templates/{rule}.tick")));
     suite["handlers"] = json!([path(EXAMPLE).join("handlers")]);
     let tests = suite["tests"].as_array_mut().expect("a list");
-    tests.retain(|test| test["alerts"].is_array() && !test.to_string().contains("team="));
+    // Points from a file cannot get the tag, and an alert that none has arrived has no tags.
+    tests.retain(|test| {
+        test["alerts"].is_array()
+            && test["points"][0].is_string()
+            && test["vars"]["required"].is_null()
+            && !test.to_string().contains("team=")
+    });
     for test in tests {
         test["alerts"] = json!([]);
         test["until"] = json!("6h");
         for point in test["points"].as_array_mut().expect("a list") {
             let line = point.as_str().expect("a line");
-            *point = line.replacen(',', &format!(",team={team},"), 1).into();
+            let (name, rest) = line.split_at(line.find([',', ' ']).expect("a field"));
+            *point = format!("{name},team={team}{rest}").into();
         }
     }
     let folder = tempfile::tempdir().expect("a folder");

@@ -17,16 +17,21 @@ const SHOWN: usize = 5;
 
 /// The measurements that the rules in `library/` read. They are never taken for typos, although
 /// `net` resembles `mem`.
-const LIBRARY_MEASUREMENTS: [&str; 16] = [
+const LIBRARY_MEASUREMENTS: [&str; 21] = [
     "cpu",
     "disk",
     "docker_container_health",
     "docker_container_status",
     "http_response",
     "influxdb_httpd",
+    "kubernetes_claim_usage",
+    "kubernetes_daemonset",
     "kubernetes_deployment",
+    "kubernetes_job",
     "kubernetes_node",
+    "kubernetes_persistentvolumeclaim",
     "kubernetes_pod_container",
+    "kubernetes_statefulset",
     "mem",
     "net",
     "ping",
