@@ -4,6 +4,7 @@ use app::App;
 use axum::body::Bytes;
 use axum::extract::Path;
 use axum::http::StatusCode;
+use axum::response::Response;
 use engine::Query;
 use host::access::auth::permissions::Needs::Api;
 use host::system::clock;
@@ -107,6 +108,12 @@ async fn get_replay(app: AppState, id: Path<String>) -> ApiResult {
     })
 }
 
+/// Shows a run as it was at its start, although a short one may be through its data by now.
+fn created(mut run: Json) -> Response {
+    run["progress"] = json!(0.0);
+    with_status(StatusCode::CREATED, &run)
+}
+
 fn status_code(status: RunStatus) -> StatusCode {
     if status == RunStatus::Running { StatusCode::ACCEPTED } else { StatusCode::OK }
 }
@@ -134,7 +141,7 @@ async fn record(app: AppState, Path(source): Path<String>, body: Bytes) -> ApiRe
         };
         Ok(app.recordings.record_query(id, request.query()?, kind?)?)
     })?;
-    Ok(with_status(StatusCode::CREATED, &recording_json(&app, &run)))
+    Ok(created(recording_json(&app, &run)))
 }
 
 /// `POST /replays/batch`, `/replays/query`: replays data from InfluxDB without a recording.
@@ -164,7 +171,7 @@ fn start_replay(app: &App, live_source: Option<&str>, body: &[u8]) -> ApiResult 
     let RunRequest { task, recording_time, .. } = request;
     let info = ReplayInfo { task, recording, recording_time, clock, stats: json!({}) };
     let run = block_in_place(|| app.replays.start(&id, info, source))?;
-    Ok(with_status(StatusCode::CREATED, &replay_with_stats(app, run)))
+    Ok(created(replay_with_stats(app, run)))
 }
 
 async fn delete_recording(app: AppState, id: Path<String>) -> ApiResult {
