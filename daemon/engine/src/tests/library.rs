@@ -22,7 +22,10 @@ impl Library {
         let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/../../library/templates");
         let rules = std::fs::read_dir(folder).unwrap().map(|file| {
             let path = file.unwrap().path();
-            let bench = Bench::start(&std::fs::read_to_string(&path).unwrap(), &settings).unwrap();
+            // Pods report only every five minutes here, and `expire` must be three intervals.
+            let script = std::fs::read_to_string(&path).unwrap();
+            let script = script.replace("var expire = 5m", "var expire = 15m");
+            let bench = Bench::start(&script, &settings).unwrap();
             (path.file_stem().unwrap().to_string_lossy().into_owned(), bench)
         });
         Self { rules: rules.collect(), interner: Interner::new() }
@@ -113,9 +116,9 @@ mod slow {
         // For two weeks, 25 pods begin every 5 minutes. One in a thousand is stuck, and one crashes.
         let line = |pod: i64| {
             let state = match pod % 1_000 {
-                998 => "Pending state_code=3i",
-                999 => "Running state_reason=\"CrashLoopBackOff\"",
-                _ => "Running state_code=0i",
+                998 => "Pending,state=unknown,readiness=unready state_code=3i",
+                999 => "Running,state=waiting,readiness=unready state_reason=\"CrashLoopBackOff\"",
+                _ => "Running,state=running,readiness=ready state_code=0i",
             };
             format!(
                 "kubernetes_pod_container,namespace=n,container_name=c,pod_name={pod},phase={state}"
