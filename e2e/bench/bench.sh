@@ -25,6 +25,13 @@ part_site() {
     on_disk usual_site.py
 }
 
+part arrival 2 'the cost of pushing, compared with a subscription'
+part_arrival() {
+    packages influxdb
+    build kapacitord
+    on_disk pushing.py
+}
+
 part counts 6 'instructions and bytes, compared with their recorded values'
 part_counts() {
     packages valgrind

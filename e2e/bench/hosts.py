@@ -36,11 +36,14 @@ class Hosts:
         user = random.uniform(95, 100) if host in self.busy else random.uniform(20, 25)
         return gather(user, uptime=time.monotonic())
 
-    async def write(self, address, path):
-        """Writes until it is cancelled."""
+    async def write(self, addresses, path):
+        """Writes until it is cancelled. Each host stays with one of the addresses."""
         began = time.time()
         await asyncio.gather(
-            *(self.write_one(host, address, path, began + EVERY * host / self.count) for host in range(self.count))
+            *(
+                self.write_one(host, addresses[host % len(addresses)], path, began + EVERY * host / self.count)
+                for host in range(self.count)
+            )
         )
 
     async def write_one(self, host, address, path, due):

@@ -210,7 +210,7 @@ async def measure(arguments):
         def add_with_influxd(name, programs, library):
             system = add(name)
             influxd = system.start_kapacitord_with_influxd(programs, library)
-            writers.append(system.hosts.write(influxd.address, '/write?db=telegraf'))
+            writers.append(system.hosts.write([influxd.address], '/write?db=telegraf'))
 
         add_with_influxd('kapacitord with InfluxDB', arguments.programs, LIBRARY)
         if arguments.baseline:
@@ -218,7 +218,7 @@ async def measure(arguments):
         else:
             alone = add('kapacitord alone')
             member = alone.start_kapacitord(arguments.programs, LIBRARY)
-            writers.append(alone.hosts.write(member.address, '/write?db=telegraf&rp=autogen'))
+            writers.append(alone.hosts.write([member.address], '/write?db=telegraf&rp=autogen'))
             tuned = add('Prometheus, tuned')
             tuned.start_prometheus(await tuned.hosts.listen(), evaluation_interval='1s', group_wait='0s')
             default = add('Prometheus, defaults')
