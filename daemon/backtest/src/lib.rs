@@ -3,16 +3,16 @@
 //! `kapacitor test -since`, `kapacitor apply -dry-run -since` and the preview on a task's page all
 //! call [`run`]. They differ only in their way to [`InfluxDb`]. Nothing here sends or writes.
 
+mod past;
 mod reads;
-mod stored_points;
 
 use engine::{Answer, Plan, Query, SeriesList};
 use influx::Parts;
 use model::{Str, Time};
 use replay::{Backtest, Tally};
 
+use self::past::Past;
 pub use self::reads::Reads;
-use self::stored_points::Past;
 
 /// The reason why a run has ended early.
 #[derive(Debug, thiserror::Error)]
@@ -33,12 +33,21 @@ impl From<String> for Error {
 /// Sends the queries for past data.
 pub trait InfluxDb {
     /// Sends a statement that only reads.
-    fn start(&self, query: Query, chunked: bool) -> impl Future<Output = Result<Parts, Error>>;
+    fn start(
+        &self,
+        query: Query,
+        chunked: bool,
+    ) -> impl Future<Output = Result<Parts, influx::Error>>;
 
     /// The `[[influxdb]]` that has the points of a database and retention policy. It is empty for
     /// the default one.
     fn name_for(&self, _dbrp: &(Str, Str)) -> Str {
         Str::default()
+    }
+
+    /// Is called once for each measurement that is read. An error ends the run.
+    fn add_reader(&self) -> Result<(), String> {
+        Ok(())
     }
 }
 
@@ -53,7 +62,7 @@ pub async fn run(
     mut watch: impl FnMut(Time, &[Backtest]) -> Result<(), String>,
 ) -> Result<Vec<Tally>, Error> {
     let (from, to) = range;
-    let mut past = Past::open(influx, reads, from, to).await?;
+    let mut past = Past::open(influx, reads, from..to).await?;
     let mut next = past.next().await?;
     loop {
         let until = next.as_ref().map_or(to, |point| point.time);
@@ -92,7 +101,6 @@ pub fn caveats(plan: &Plan, dbrps: &[(Str, Str)], tally: &Tally) -> Vec<String> 
 
 async fn answer(influx: &impl InfluxDb, query: Query) -> Result<Answer, Error> {
     query.check_read_only()?;
-    let mut parts = influx.start(query, false).await?;
-    let whole = parts.next().await?;
-    Ok(Answer::Series(whole.map(|(SeriesList(series), _)| series).unwrap_or_default()))
+    let (SeriesList(series), _memory) = influx.start(query, false).await?.whole().await?;
+    Ok(Answer::Series(series))
 }

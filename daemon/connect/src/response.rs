@@ -96,7 +96,7 @@ impl Body {
 
 /// Reads a whole response. Fails if it would need more than `limit` bytes once parsed.
 pub async fn read(response: Response, limit: usize) -> Result<Body, ReadError> {
-    Lines::from(response).read(limit, None).await
+    JsonObjects::from(response).read_to_end(limit).await
 }
 
 /// Reads the first `limit` bytes of a response, for error messages.
@@ -111,30 +111,36 @@ pub async fn head(response: &mut Response, limit: usize) -> Vec<u8> {
     text
 }
 
-/// A response of any length that is read line by line.
+/// A response of any length that is read one JSON object at a time. There may be white space
+/// between the objects, as from InfluxDB 1, or nothing, as from InfluxDB 3.
 #[derive(Debug)]
-pub struct Lines {
+pub struct JsonObjects {
     response: Response,
-    /// Data received after the last complete line.
+    /// Data received after the last complete object.
     rest: Bytes,
 }
 
-impl From<Response> for Lines {
+impl From<Response> for JsonObjects {
     fn from(response: Response) -> Self {
         Self { response, rest: Bytes::new() }
     }
 }
 
-impl Lines {
-    /// Returns the next line, or `None` at the end. Fails if the line would need more than `limit`
-    /// bytes once parsed.
+impl JsonObjects {
+    /// Returns the next object, or `None` at the end. Fails if the object would need more than
+    /// `limit` bytes once parsed. Invalid JSON is returned, too, and left to the parser.
     pub async fn next(&mut self, limit: usize) -> Result<Option<Body>, ReadError> {
-        let line = self.read(limit, Some(b'\n')).await?;
-        Ok(Some(line).filter(|line| !line.text.is_empty()))
+        let object = self.read(limit, Some(Nesting::default())).await?;
+        Ok(Some(object).filter(|object| !object.text.trim_ascii().is_empty()))
     }
 
-    /// Reads up to and including the byte `end`, or to the end of the response.
-    async fn read(&mut self, limit: usize, end: Option<u8>) -> Result<Body, ReadError> {
+    /// Returns all that is left. Fails if it would need more than `limit` bytes once parsed.
+    pub async fn read_to_end(mut self, limit: usize) -> Result<Body, ReadError> {
+        self.read(limit, None).await
+    }
+
+    /// Reads to the end of `object`, or else to the end of the response.
+    async fn read(&mut self, limit: usize, mut object: Option<Nesting>) -> Result<Body, ReadError> {
         let mut body = Body::default();
         loop {
             let mut chunk = std::mem::take(&mut self.rest);
@@ -151,7 +157,7 @@ impl Lines {
                     None => return Ok(body),
                 }
             }
-            let end = end.and_then(|end| chunk.iter().position(|byte| *byte == end));
+            let end = object.as_mut().and_then(|object| object.find_end(&chunk));
             if let Some(end) = end {
                 self.rest = chunk.split_off(end + 1);
             }
@@ -165,6 +171,32 @@ impl Lines {
                 return Ok(body);
             }
         }
+    }
+}
+
+/// The position within a JSON object that arrives in pieces.
+#[derive(Default)]
+struct Nesting {
+    open_objects: usize,
+    is_in_string: bool,
+    is_after_backslash: bool,
+}
+
+impl Nesting {
+    /// Returns the index of the brace that closes the outermost object, if this piece has it.
+    fn find_end(&mut self, piece: &[u8]) -> Option<usize> {
+        for (at, byte) in piece.iter().enumerate() {
+            match byte {
+                _ if self.is_after_backslash => self.is_after_backslash = false,
+                b'"' => self.is_in_string = !self.is_in_string,
+                _ if self.is_in_string => self.is_after_backslash = *byte == b'\\',
+                b'{' => self.open_objects += 1,
+                b'}' if self.open_objects <= 1 => return Some(at),
+                b'}' => self.open_objects -= 1,
+                _ => {}
+            }
+        }
+        None
     }
 }
 
@@ -225,12 +257,24 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn lines_are_read_one_by_one() {
-        let mut lines = Lines::from(response("a\nbc\n\nd".to_owned()));
-        let mut read = Vec::new();
-        while let Some(line) = lines.next(1 << 10).await.expect("short") {
-            read.push(String::from_utf8(line.text).expect("a text"));
+    async fn an_object_ends_at_its_brace_wherever_the_network_splits_it() {
+        for (text, expected) in [
+            ("", &[][..]),
+            ("{}\n{}\r\n", &["{}", "{}"]),
+            (r#"{"a":[{}]}{"b":1}"#, &[r#"{"a":[{}]}"#, r#"{"b":1}"#]),
+            (r#"{"}\"{{":"\\"}{}"#, &[r#"{"}\"{{":"\\"}"#, "{}"]),
+            ("{\n}{\"cut", &["{\n}", "{\"cut"]),
+            ("no JSON", &["no JSON"]),
+        ] {
+            for (first, second) in (0..=text.len()).map(|at| text.split_at(at)) {
+                let response = response(second.to_owned());
+                let mut objects = JsonObjects { response, rest: first.into() };
+                let mut read = Vec::new();
+                while let Some(object) = objects.next(SMALL).await.expect("short") {
+                    read.push(String::from_utf8_lossy(&object.text).trim().to_owned());
+                }
+                assert_eq!(read, expected, "{first} and {second}");
+            }
         }
-        assert_eq!(read, ["a\n", "bc\n", "\n", "d"]);
     }
 }

@@ -6,7 +6,7 @@ use std::io::Write as _;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use connect::response::{LARGEST, Lines, MemoryReservation, head, read};
+use connect::response::{JsonObjects, LARGEST, MemoryReservation, head, read};
 use connect::{Guard, Tls, TlsError, http_client_builder};
 use reqwest::{RequestBuilder, Response};
 use serde::Deserialize;
@@ -179,6 +179,22 @@ impl Client {
         Ok(rows.filter_map(|row| Some(row.first()?.as_str()?.to_owned())).collect())
     }
 
+    /// Lists the databases that the login may read.
+    pub async fn databases(&self, version: Version) -> Result<BTreeSet<String>, Error> {
+        let shown = self.names("SHOW DATABASES").await;
+        let is_cut_off = matches!(shown, Err(Error::Read(_) | Error::Unreachable { .. }));
+        if version != Version::Three || !is_cut_off {
+            return shown;
+        }
+
+        // InfluxDB 3 before 3.7 closes the connection instead of answering that statement.
+        let list =
+            |url: &str| self.http.get(format!("{url}/api/v3/configure/database?format=json"));
+        let body = read(self.send(list).await?, STATEMENT_MEMORY).await?;
+        let rows: Vec<Value> = serde_json::from_slice(&body.text)?;
+        Ok(rows.iter().filter_map(|row| Some(row["iox::database"].as_str()?.to_owned())).collect())
+    }
+
     /// Runs one read-only statement. Returns its series decoded as `S`, and their memory
     /// reservation. Times are nanoseconds since 1970.
     pub async fn select<S>(&self, statement: &str) -> Result<(S, MemoryReservation), Error>
@@ -188,9 +204,7 @@ impl Client {
         let query = [("q", statement), ("epoch", "ns")];
         let limit = self.settings.timeout.unwrap_or(SELECT_LIMIT);
         let response = self.start_query(&query, limit).await?;
-        let memory = self.settings.result_memory.unwrap_or(LARGEST).min(LARGEST);
-        let (series, reservation) = read(response, memory).await?.parse(first_result).await;
-        Ok((series?, reservation))
+        Parts::from(response).within(self.settings.result_memory.unwrap_or(LARGEST)).whole().await
     }
 
     /// Like [`Self::select`], but reads a response of any size in chunks.
@@ -199,7 +213,7 @@ impl Client {
         Ok(self.start_query(&query, PARTS_LIMIT).await?.into())
     }
 
-    /// Sends a read-only statement, and returns the response unread. It has a line for each chunk.
+    /// Sends a read-only statement, and returns the response unread. [`Parts`] reads it.
     pub async fn start_select(&self, statement: &str, chunked: bool) -> Result<Response, Error> {
         let mut query = vec![("q", statement), ("epoch", "ns")];
         if chunked {
@@ -278,14 +292,14 @@ impl Client {
 /// A query response that is read chunk by chunk.
 #[derive(Debug)]
 pub struct Parts {
-    lines: Lines,
+    chunks: JsonObjects,
     /// The memory that one chunk may take.
     max_bytes: usize,
 }
 
 impl From<Response> for Parts {
     fn from(response: Response) -> Self {
-        Self { lines: response.into(), max_bytes: LARGEST }
+        Self { chunks: response.into(), max_bytes: LARGEST }
     }
 }
 
@@ -295,13 +309,23 @@ impl Parts {
         Self { max_bytes: max_bytes.min(LARGEST), ..self }
     }
 
+    /// Reads a response that is not chunked.
+    pub async fn whole<S>(self) -> Result<(S, MemoryReservation), Error>
+    where
+        S: DeserializeOwned + Default + Send + 'static,
+    {
+        let body = self.chunks.read_to_end(self.max_bytes).await?;
+        let (series, reservation) = body.parse(first_result).await;
+        Ok((series?, reservation))
+    }
+
     /// Returns the next chunk of at most 10 000 rows, with its memory reservation, or `None` at the
     /// end. A series may span several chunks.
     pub async fn next<S>(&mut self) -> Result<Option<(S, MemoryReservation)>, Error>
     where
         S: DeserializeOwned + Default + Send + 'static,
     {
-        let Some(part) = self.lines.next(self.max_bytes).await? else { return Ok(None) };
+        let Some(part) = self.chunks.next(self.max_bytes).await? else { return Ok(None) };
         let (series, reservation) = part.parse(first_result).await;
         Ok(Some((series?, reservation)))
     }

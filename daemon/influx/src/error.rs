@@ -5,6 +5,7 @@ use std::str::Utf8Error;
 
 use connect::response::ReadError;
 use connect::{TlsError, causes};
+use model::Time;
 
 /// A failed request, or invalid settings. URLs have no credentials.
 #[derive(Debug, thiserror::Error)]
@@ -27,6 +28,12 @@ pub enum Error {
         /// The words of InfluxDB, only to be shown.
         text: String,
     },
+    /// Even the shortest slice of a range has [too much data](Refusal::TooMuchData).
+    #[error("InfluxDB refuses to read even a minute of data at {time}: {text}")]
+    TooDense { time: Time, text: String },
+    /// The error of a member that was to pass the query on, only to be shown.
+    #[error("{0}")]
+    Relay(String),
     /// The response is too large, too slow, or cut off.
     #[error("failed to read the response from InfluxDB: {}", causes(.0))]
     Read(#[from] ReadError),
@@ -38,8 +45,15 @@ pub enum Error {
 }
 
 impl Error {
-    pub(crate) fn refused(status: u16, text: String) -> Self {
-        Self::Refused { status, reason: Refusal::parse(&text), text }
+    pub(crate) fn refused(status: u16, mut text: String) -> Self {
+        let reason = Refusal::parse(&text);
+        // InfluxDB 3 Core adds a paragraph that advertises its other edition.
+        if reason == Refusal::TooMuchData
+            && let Some(end) = text.find("\n\n")
+        {
+            text.truncate(end);
+        }
+        Self::Refused { status, reason, text }
     }
 
     /// True if a retry may succeed: the server is down or overloaded, or it rejects credentials
@@ -48,9 +62,11 @@ impl Error {
         match self {
             Self::Blocked { .. } | Self::Unreachable { .. } => true,
             Self::Refused { status: 401 | 403 | 408 | 429, .. } => true,
+            // InfluxDB 3 before 3.7 returns 500 for these.
+            Self::Refused { reason: Refusal::NotImplemented | Refusal::TooMuchData, .. } => false,
             // Some versions return 500 for a retention policy that does not exist.
             Self::Refused { status, reason, .. } => *status >= 500 && !reason.is_not_found(),
-            Self::Tls(_) | Self::NoUrl => false,
+            Self::Tls(_) | Self::NoUrl | Self::TooDense { .. } | Self::Relay(_) => false,
             Self::Read(_) | Self::NotUtf8(_) | Self::Malformed(_) => false,
         }
     }
@@ -68,6 +84,11 @@ impl Error {
     /// True if InfluxDB does not accept the user, password or token.
     pub fn is_wrong_login(&self) -> bool {
         matches!(self, Self::Refused { status: 401, .. })
+    }
+
+    /// True if InfluxDB 1 accepts the login, but reserves the statement for admins.
+    pub fn needs_admin(&self) -> bool {
+        matches!(self, Self::Refused { reason: Refusal::NotAdmin, .. })
     }
 
     /// True if InfluxDB did not answer in time.
@@ -92,6 +113,7 @@ pub enum Refusal {
     /// Something else does not exist, such as a subscription or a bucket.
     OtherNotFound,
     AlreadyExists,
+    NotAdmin,
     /// The database exists, with another default retention policy.
     RetentionPolicyConflict,
     /// A field has another type already, and nothing was written.
@@ -102,6 +124,10 @@ pub enum Refusal {
     },
     /// A statement or a line cannot be parsed.
     Syntax,
+    /// InfluxDB 2 or 3 lacks this part of InfluxQL.
+    NotImplemented,
+    /// A query would read more files than InfluxDB 3 allows. A shorter range may pass.
+    TooMuchData,
     Other,
 }
 
@@ -113,16 +139,26 @@ impl Refusal {
 
     /// The phrase that comes first decides, because the rest may quote names and points.
     fn parse(text: &str) -> Self {
+        // The hosted editions of InfluxDB 3 put the name in the middle.
+        if text.starts_with("Database ") && text.ends_with(" not found") {
+            return Self::DatabaseNotFound;
+        }
+
         let phrases = [
             ("database not found", Self::DatabaseNotFound),
             ("retention policy not found", Self::RetentionPolicyNotFound),
             ("not found", Self::OtherNotFound),
             ("already exists", Self::AlreadyExists),
+            ("requires admin privilege", Self::NotAdmin),
             ("retention policy conflicts", Self::RetentionPolicyConflict),
             ("field type conflict", Self::FieldTypeConflict),
             ("partial write:", Self::PartialWrite { dropped: parse_dropped(text) }),
             ("unable to parse", Self::Syntax),
             ("error parsing query", Self::Syntax),
+            ("not implemented", Self::NotImplemented),
+            ("Query would scan", Self::TooMuchData),
+            ("Query would exceed file limit", Self::TooMuchData),
+            ("Query would process more than", Self::TooMuchData),
         ];
         let found =
             phrases.into_iter().filter_map(|(phrase, reason)| Some((text.find(phrase)?, reason)));
@@ -168,6 +204,12 @@ mod tests {
                 partial(Some(2)),
             ),
             ("failure writing points to database: partial write: x dropped=3", partial(Some(3))),
+            // InfluxDB 3.
+            ("Database x not found", Refusal::DatabaseNotFound),
+            ("This feature is not implemented: SLIMIT or SOFFSET", Refusal::NotImplemented),
+            ("External error: Query would scan 432 Parquet files", Refusal::TooMuchData),
+            ("Query would exceed file limit of 432 parquet files", Refusal::TooMuchData),
+            ("Query would process more than 9 partitions", Refusal::TooMuchData),
             // Names and points may contain any phrase.
             ("database not found: \"partial write: dropped=3\"", Refusal::DatabaseNotFound),
             ("unable to parse 'log text=\"not found': unbalanced quotes", Refusal::Syntax),
@@ -182,6 +224,7 @@ mod tests {
             (400, "partial write: points beyond retention policy dropped=20", false),
             (404, "database not found: \"x\"", false),
             (500, "retention policy not found: x", false),
+            (500, "This feature is not implemented: SLIMIT or SOFFSET", false),
             (500, "timeout", true),
             (401, "authorization failed", true),
             (503, "", true),

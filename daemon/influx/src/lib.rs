@@ -1,5 +1,5 @@
-//! The HTTP API of InfluxDB 1, which versions 2 and 3 serve, too: ping, query, write, quoting, and
-//! the subscriptions a member keeps.
+//! The HTTP API of InfluxDB 1, which versions 2 and 3 serve, too: ping, query, write, quoting,
+//! reading [`stored_points`], and the subscriptions a member keeps.
 //!
 //! This crate knows HTTP and TLS, but nothing about tasks or clusters. [`subscription_plan::plan`]
 //! is pure: it compares the desired subscriptions with the existing ones and returns the changes.
@@ -8,6 +8,7 @@
 mod client;
 mod error;
 mod quote;
+pub mod stored_points;
 pub mod subscription_plan;
 
 pub use client::{Client, Destination, Login, Parts, Series, Settings, Version};

@@ -21,7 +21,7 @@ use model::{Str, Time};
 use notify::Handler;
 use replay::{Backtest, Player, Receivers, Tally, Timeline};
 use runtime::definition::TaskDefinition;
-use runtime::influxdb::query::relay;
+use runtime::influxdb::query::{QueryError, relay};
 use runtime::runner::Runner;
 use runtime::runner::sideload::WithoutRequests;
 use tokio::runtime::Handle;
@@ -210,13 +210,16 @@ impl Job {
 }
 
 impl backtest::InfluxDb for Job {
-    async fn start(&self, query: Query, chunked: bool) -> Result<Parts, backtest::Error> {
-        if chunked {
-            self.allowance.add_reader()?;
+    async fn start(&self, query: Query, chunked: bool) -> Result<Parts, influx::Error> {
+        match relay(self.runner.influxdbs(), query, chunked).await {
+            Ok(response) => Ok(Parts::from(response).within(self.allowance.half())),
+            Err(QueryError::InfluxDb(error)) => Err(error),
+            Err(error) => Err(influx::Error::Relay(error.to_string())),
         }
-        let response = relay(self.runner.influxdbs(), query, chunked).await;
-        let response = response.map_err(|error| error.to_string())?;
-        Ok(Parts::from(response).within(self.allowance.half()))
+    }
+
+    fn add_reader(&self) -> Result<(), String> {
+        self.allowance.add_reader()
     }
 
     fn name_for(&self, dbrp: &(Str, Str)) -> Str {

@@ -1,6 +1,6 @@
 //! The ways in which points reach tasks.
 //!
-//! Each format has a file: [`write_body`], [`gzip`], [`udp`], [`stored_points`] and [`loopback`].
+//! Each format has a file: [`write_body`], [`gzip`], [`udp`] and [`loopback`].
 //! Live points then pass [`ingest`], which logs the write and puts its points into the
 //! [`task_queue`] of each task that wants them. [`subscriptions`] makes InfluxDB send points,
 //! [`compare_writes`] finds those that only other members got, and [`catch_up`] reads those that
@@ -12,7 +12,6 @@ pub mod gzip;
 pub mod ingest;
 pub mod loopback;
 pub mod sources;
-pub mod stored_points;
 pub mod subscriptions;
 pub mod task_queue;
 pub mod udp;

@@ -52,11 +52,15 @@ fn respond(version: &str, statement: &str) -> Json {
         ["SHOW", "DATABASES"] => names("telegraf"),
         ["SHOW", "RETENTION"] => names(if is_three { "telegraf" } else { "autogen" }),
         ["SHOW", "MEASUREMENTS"] => names("cpu"),
-        ["SHOW", "FIELD"] => names("value"),
+        ["SHOW", _] if is_three && statement.contains("\".") => {
+            json!({"error": "This feature is not implemented: retention policy in from clause"})
+        }
+        ["SHOW", "FIELD"] => json!({"series": [{"name": "cpu", "values": [["value", "float"]]}]}),
         ["SHOW", "TAG"] => names("host"),
         ["SELECT", _] => {
             json!({"series": [{"name": "cpu", "columns": ["time", "value"], "values": [[1, 99]]}]})
         }
+        ["CREATE", "DATABASE"] if is_three => json!({"error": "must specify a 'db' parameter"}),
         _ if is_three => json!({"error": "invalid SHOW statement"}),
         _ => json!({"error": format!("not implemented: {statement}")}),
     }

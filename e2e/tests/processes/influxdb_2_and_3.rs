@@ -1,6 +1,8 @@
 //! The set-ups of `docs/influxdb.md` that have no subscriptions, with faults and mistakes.
 
 mod influxdb;
+mod past_data;
+mod version_3;
 mod writers;
 
 use std::io::{Read as _, Write as _};
@@ -122,6 +124,24 @@ fn a_wrong_token_and_a_database_that_sends_nothing_are_problems() {
         let all = problems(&member)?;
         if all.is_empty() { Ok(()) } else { Err(json!(all).to_string()) }
     });
+}
+
+#[test]
+fn influxdb_3_needs_no_statement_to_create_a_database() {
+    let influxdb = NewerInfluxdb::start(Version::Three);
+    let mut member = influxdb.member(TOKEN);
+    member.set("[[influxdb]]", "compression", "'none'");
+    member.run();
+    let out = "influxDBOut().create().database('telegraf').measurement('copy').flushInterval(10ms)";
+    member.define("copy", &format!("{CPU}|{out}"));
+    let way = second_output(std::slice::from_ref(&member));
+    let _telegraf = Telegraf::start(influxdb.store.http(), way, CALM);
+
+    until("the result is written", || {
+        let listed = member.json("/influxdb/query?q=SHOW+MEASUREMENTS+ON+telegraf")?.to_string();
+        if listed.contains("copy") { Ok(()) } else { Err(listed) }
+    });
+    assert!(!member.log().contains("failed to create"), "{}", member.log());
 }
 
 /// InfluxDB 2 opens a connection for each write that it replicates, and leaves it open.

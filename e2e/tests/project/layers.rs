@@ -37,7 +37,7 @@ const TABLE: &[(&str, &[&str])] = &[
     ("replica", &["model", "tick", "engine", "rpc", "member"]),
     ("connect", &[]),
     ("client", &["model", "tick", "alert", "receiver", "notify", "connect"]),
-    ("influx", &["connect"]),
+    ("influx", &["model", "connect"]),
     ("backtest", &["model", "engine", "replay", "influx"]),
     // Rule tests run in it.
     (

@@ -1,10 +1,12 @@
 //! The data of a stream task: the latest points in InfluxDB, or else the next ones that arrive.
 
 use std::collections::BTreeSet;
+use std::slice;
 use std::sync::Arc;
 
 use engine::TaskKey;
 use host::system::clock;
+use influx::stored_points::{Extent, Measurements};
 use influx::{Client, ident};
 use model::{Duration, Point, Str, Tags, Time};
 use parking_lot::Mutex;
@@ -12,7 +14,6 @@ use replica::Points;
 use rules::inspect::findings::suggest;
 use rules::inspect::series_state::has_tags;
 use runtime::input::ingest::{Inbox, Tap, Target};
-use runtime::input::stored_points::{Extent, Measurements};
 use runtime::input::task_queue::TaskQueue;
 use tokio::sync::Notify;
 use tokio::time::timeout;
@@ -112,7 +113,7 @@ pub(super) async fn between(
         return Err(NO_INFLUXDB.to_owned());
     }
     let times = start..end.plus(Duration(1));
-    let extent = Extent { times: &times, tags, only_latest: false };
+    let extent = Extent { times: &times, series: slice::from_ref(tags), only_latest: false };
     let mut points = read(inquiry, extent, MAX_PAST_POINTS).await?;
     if points.len() > MAX_PAST_POINTS {
         return Err(format!(
@@ -150,7 +151,8 @@ async fn stored(inquiry: &Inquiry<'_>) -> Result<Stored, String> {
     let end = now.plus(if inquiry.at.is_some() { Duration(1) } else { MAX_AHEAD });
     for age in [RECENT, LONG_AGO] {
         let times = now.minus(age)..end;
-        let extent = Extent { times: &times, tags: &inquiry.selected, only_latest: true };
+        let series = slice::from_ref(&inquiry.selected);
+        let extent = Extent { times: &times, series, only_latest: true };
         let points = read(inquiry, extent, MAX_SERIES).await.map_err(failed)?;
         if !points.is_empty() {
             return Ok(Stored::Points(points));

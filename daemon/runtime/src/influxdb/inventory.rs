@@ -100,9 +100,10 @@ pub(super) async fn list(
     wanted: &BTreeSet<&str>,
     all: &mut Inventory,
 ) -> Result<(), influx::Error> {
+    let version = client.ping().await?;
     // InfluxDB 3 reads `db.rp` from a database called `db/rp`, and `db.autogen` from `db`.
-    let has_policies = client.ping().await? != Version::Three;
-    for full_name in client.names("SHOW DATABASES").await? {
+    let has_policies = version != Version::Three;
+    for full_name in client.databases(version).await? {
         let on = ident(&full_name);
         let parts = full_name.split_once('/').filter(|_| !has_policies);
         let (name, policy) = parts.unwrap_or((&full_name, "autogen"));

@@ -406,6 +406,13 @@ async fn create(client: &Client, to: &Destination) -> Result<(), Failure> {
             format!("CREATE RETENTION POLICY {policy} ON {database} DURATION INF REPLICATION 1");
         created = client.query("", &statement).await;
     }
+
+    // InfluxDB 3 has no such statement. It creates a database with the first write.
+    if matches!(created, Err(Error::Refused { .. }))
+        && matches!(client.ping().await, Ok(influx::Version::Three))
+    {
+        return Ok(());
+    }
     created.map(drop).map_err(Failure::Create)
 }
 

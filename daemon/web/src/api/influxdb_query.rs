@@ -7,7 +7,9 @@ use axum::response::IntoResponse as _;
 use engine::Query;
 use futures::StreamExt as _;
 use host::system::audit;
-use runtime::influxdb::query::relay;
+use influx::Refusal::{DatabaseNotFound, NotImplemented, TooMuchData};
+use runtime::influxdb::query::{QueryError, relay};
+use serde_json::json;
 use tokio::sync::Semaphore;
 
 use super::AppState;
@@ -31,7 +33,20 @@ pub(super) async fn get(app: AppState, params: Params) -> ApiResult {
     let permit = RELAYS.try_acquire().map_err(busy)?;
     let chunked = params.get("chunked") == "true";
     audit::record("query", alert::head(&params.get("q").into(), MAX_AUDITED));
-    let response = relay(influxdbs, query, chunked).await.map_err(ApiError::bad)?;
+
+    let response = match relay(influxdbs, query, chunked).await {
+        // The reader adapts to these. InfluxDB 3 before 3.7 reports them outside of a result.
+        Err(QueryError::InfluxDb(influx::Error::Refused {
+            reason: DatabaseNotFound | NotImplemented | TooMuchData,
+            text: error,
+            ..
+        })) => {
+            let result = json!({"results": [{"statement_id": 0, "error": error}]});
+            return Ok(text("application/json", result.to_string()).into_response());
+        }
+        response => response.map_err(ApiError::bad)?,
+    };
+
     // The body is passed on as it arrives, and is never held as a whole.
     let chunks = Body::new(reqwest::Body::from(response)).into_data_stream();
     let chunks = chunks.inspect(move |_| {

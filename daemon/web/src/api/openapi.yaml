@@ -861,7 +861,7 @@ paths:
           schema: {type: string}
           example: SELECT * FROM telegraf.autogen.cpu WHERE time > now() - 1h
         - {name: cluster, in: query, description: 'The name of an [[influxdb]].', schema: {type: string}}
-        - {name: chunked, in: query, description: Return one JSON object per line., schema: {type: boolean}}
+        - {name: chunked, in: query, description: Return one JSON object per chunk., schema: {type: boolean}}
       responses:
         '200':
           description: OK

@@ -1,16 +1,25 @@
 //! A stand-in for InfluxDB 2 or 3, which no package has. A real InfluxDB 1 stores its points and
 //! runs its queries. The differences follow the source code of those versions.
 
+use std::collections::BTreeMap;
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::{SocketAddr, TcpListener, TcpStream};
 
+use base64::prelude::{BASE64_STANDARD, Engine as _};
 use e2e::{Influxd, Member, http};
 
+use super::version_3;
+
 pub(super) const TOKEN: &str = "secret";
+
+/// The parameters of a query.
+pub(super) type Form = BTreeMap<String, String>;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Version {
     Two,
+    /// Before 3.7, which has replaced the code behind `/query`.
+    EarlyThree,
     Three,
 }
 
@@ -35,6 +44,11 @@ impl NewerInfluxdb {
         Self { store, address }
     }
 
+    /// Its URL, with the token as the password.
+    pub(super) fn url(&self) -> String {
+        format!("http://any:{TOKEN}@{}", self.address)
+    }
+
     /// Prepares a member that logs in with this token.
     pub(super) fn member(&self, token: &str) -> Member {
         let mut member = Member::prepare();
@@ -51,29 +65,51 @@ fn serve(mut stream: &TcpStream, version: Version, store: SocketAddr) -> Option<
     let lines = reader.by_ref().lines().map_while(Result::ok);
     let head: Vec<String> = lines.take_while(|line| !line.is_empty()).collect();
     let header = |name: &str| head.iter().find_map(|line| line.strip_prefix(name));
-    let mut form = String::new();
+    let mut content = String::new();
     let length = header("content-length: ").unwrap_or("0").parse().ok()?;
-    reader.take(length).read_to_string(&mut form).ok()?;
+    reader.take(length).read_to_string(&mut content).ok()?;
     let [method, path, _] = head.first()?.split(' ').collect::<Vec<_>>()[..] else { return None };
+    let form: Form = form_urlencoded::parse(content.as_bytes()).into_owned().collect();
 
-    let needs_token = path != "/ping" || version == Version::Three;
-    let is_unsupported = form.contains("SUBSCRIPTION")
-        || (version == Version::Three && form.contains("KEYS+FROM+%22autogen%22."));
-    let (status, body) = if needs_token && header("authorization: Token ") != Some(TOKEN) {
-        (401, r#"{"code":"unauthorized","message":"Unauthorized"}"#.to_owned())
-    } else if is_unsupported {
-        (200, r#"{"results":[{"error":"not implemented"}]}"#.to_owned())
-    } else {
-        let headers = [("Content-Type", "application/x-www-form-urlencoded")];
-        let answer = http::request(store, method, path, &headers, form.as_bytes()).ok()?;
-        // InfluxDB 1 cannot store unsigned fields, so its integers stand for them.
-        (answer.status, answer.text().replace("\"integer\"", "\"unsigned\""))
+    let needs_token = path != "/ping" || version != Version::Two;
+    let has_token = header("authorization: Token ") == Some(TOKEN)
+        || header("authorization: Basic ") == Some(&BASE64_STANDARD.encode(format!("any:{TOKEN}")));
+    let (status, body) = match (path, version) {
+        _ if needs_token && !has_token => {
+            (401, r#"{"code":"unauthorized","message":"Unauthorized"}"#.to_owned())
+        }
+        ("/query", Version::Two) if form.get("q")?.contains("SUBSCRIPTION") => {
+            (200, r#"{"results":[{"error":"not implemented"}]}"#.to_owned())
+        }
+        ("/query", Version::Two) => ask(store, &form)?,
+        ("/query", _) => version_3::respond(version, store, form)?,
+        ("/api/v3/configure/database?format=json", Version::EarlyThree | Version::Three) => {
+            (200, r#"[{"iox::database":"telegraf"}]"#.to_owned())
+        }
+        _ => {
+            let answer = http::request(store, method, path, &[], content.as_bytes()).ok()?;
+            (answer.status, answer.text())
+        }
     };
-    let number = if version == Version::Two { "v2.9.1" } else { "3.10.0" };
+
+    let number = match version {
+        Version::Two => "v2.9.1",
+        Version::EarlyThree => "3.6.0",
+        Version::Three => "3.10.1",
+    };
     let response = format!(
         "HTTP/1.1 {status} Test\r\nX-Influxdb-Version: {number}\r\nConnection: close\r\n\
          Content-Length: {}\r\n\r\n{body}",
         body.len()
     );
     stream.write_all(response.as_bytes()).ok()
+}
+
+/// Queries the store. Returns the status and the body, or `None` if it is down.
+pub(super) fn ask(store: SocketAddr, form: &Form) -> Option<(u16, String)> {
+    let headers = [("Content-Type", "application/x-www-form-urlencoded")];
+    let form = form_urlencoded::Serializer::new(String::new()).extend_pairs(form).finish();
+    let answer = http::request(store, "POST", "/query", &headers, form.as_bytes()).ok()?;
+    // InfluxDB 1 cannot store unsigned fields, so its integers stand for them.
+    Some((answer.status, answer.text().replace("\"integer\"", "\"unsigned\"")))
 }

@@ -47,7 +47,7 @@ impl InfluxDb {
 }
 
 impl backtest::InfluxDb for InfluxDb {
-    async fn start(&self, query: Query, chunked: bool) -> Result<Parts, backtest::Error> {
+    async fn start(&self, query: Query, chunked: bool) -> Result<Parts, influx::Error> {
         let statement = &*query.statement;
         match self {
             Self::Direct(influx) => Ok(influx.start_select(statement, chunked).await?.into()),
@@ -56,7 +56,8 @@ impl backtest::InfluxDb for InfluxDb {
                 let query =
                     [("cluster", &*query.influxdb), ("q", statement), ("chunked", &chunked)];
                 let download = member.download(&["influxdb", "query"], &query).await;
-                Ok(download.map_err(|error| error.to_string())?.into_response().into())
+                let download = download.map_err(|error| influx::Error::Relay(error.to_string()))?;
+                Ok(download.into_response().into())
             }
         }
     }

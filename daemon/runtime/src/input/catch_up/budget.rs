@@ -7,12 +7,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use engine::{Filter, Index, TaskKey};
+use influx::stored_points::{Measurements, QUICK_LIMIT};
 use model::{Duration, Time};
 use replica::{Dbrp, Slice, TaskSpec};
 use tokio::time::{Instant, timeout_at};
 
 use super::{Reader, Request};
-use crate::input::stored_points::{Measurements, QUICK_LIMIT};
 
 /// The budget of a round, in slices. Reading that many takes up to about 20 s.
 const SLICES: u64 = 15;

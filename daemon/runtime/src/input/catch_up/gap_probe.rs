@@ -8,6 +8,7 @@ use std::time::Duration;
 use engine::READ_OVERLAP;
 use host::system::clock;
 use influx::Client;
+use influx::stored_points::{Measurements, newest_of_each};
 use model::{Str, Time};
 use replica::{COMPARE_INTERVAL, Dbrp, Probe};
 use rpc::WriteKind;
@@ -16,7 +17,6 @@ use tokio::time::{Instant, MissedTickBehavior, interval, sleep, timeout};
 
 use super::Reader;
 use crate::input::ingest::Ingest;
-use crate::input::stored_points::{Measurements, newest_of_each};
 
 /// A point that InfluxDB has stored reaches a healthy subscription within this time.
 const IN_TRANSIT: Duration = Duration::from_millis(300);

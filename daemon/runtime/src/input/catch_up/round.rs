@@ -9,13 +9,14 @@ use std::sync::Arc;
 use engine::{Index, TaskKey};
 use futures::future::join_all;
 use host::system::clock;
-use model::{Duration, Point, Tags, Time};
+use influx::Client;
+use influx::stored_points::{Extent, IntegerFields, Measurements, QUICK_LIMIT};
+use model::{Duration, Point, Time};
 use replica::{Dbrp, Slice};
 use tokio::task::block_in_place;
-use tokio::time::Instant;
+use tokio::time::{Instant, sleep};
 
 use super::{Reader, Request};
-use crate::input::stored_points::{Extent, IntegerFields, Measurements, QUICK_LIMIT};
 
 /// The length of the first slice, and the bounds of the others.
 const FIRST_LENGTH: Duration = Duration::from_secs(60);
@@ -31,6 +32,10 @@ const MAX_EXCESS: usize = 3;
 const LAST_LENGTH: Duration = Duration::from_secs(120);
 /// A task that takes longer over a slice is left behind, because it holds up the others.
 const PATIENCE: std::time::Duration = std::time::Duration::from_secs(30);
+/// After a reboot, InfluxDB may start later than this member. So the first query is retried for
+/// this long.
+const BOOT_TIME: std::time::Duration = std::time::Duration::from_secs(10);
+const RETRY_DELAY: std::time::Duration = std::time::Duration::from_millis(250);
 
 /// The InfluxDBs that have not responded, with the error. Each is waited for only once.
 pub(super) type Hanging = BTreeMap<Vec<String>, String>;
@@ -143,10 +148,10 @@ impl<'a> Round<'a> {
             for (n, client) in self.reader.clients(dbrp).iter().enumerate() {
                 let integers = match self.integers.entry((measurements.clone(), n)) {
                     Entry::Occupied(known) => known.into_mut(),
-                    Entry::Vacant(new) => new.insert(measurements.integer_fields(client).await?),
+                    Entry::Vacant(new) => new.insert(integer_fields(&measurements, client).await?),
                 };
                 if integers.has_measurements() {
-                    let extent = Extent { times, tags: &Tags::empty(), only_latest: false };
+                    let extent = Extent { times, series: &[], only_latest: false };
                     measurements.read(client, extent, integers, limit, &mut points).await?;
                 }
             }
@@ -209,6 +214,17 @@ impl Request {
             send(Slice::End).await;
         }
         end <= self.read.until && !self.slices.is_closed()
+    }
+}
+
+/// The first query of a read: see [`BOOT_TIME`].
+async fn integer_fields(of: &Measurements, client: &Client) -> Result<IntegerFields, String> {
+    loop {
+        let found = of.integer_fields(client).await;
+        if found.is_ok() || clock::elapsed() >= BOOT_TIME {
+            return found;
+        }
+        sleep(RETRY_DELAY).await;
     }
 }
 

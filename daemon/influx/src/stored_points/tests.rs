@@ -1,0 +1,106 @@
+//! The reader against a server that refuses long ranges, as InfluxDB 3 Core does.
+
+use axum::Router;
+use axum::http::StatusCode;
+use serde_json::json;
+
+use super::*;
+use crate::Settings;
+
+const HOUR: i64 = 3_600_000_000_000;
+const TIMES: Range<Time> = Time(0)..Time(4 * HOUR);
+
+/// The hosts, and the hours at which each has a point.
+const STORED: [(&str, &[i64]); 2] = [("a", &[0, 1, 2, 3]), ("b", &[0, 1])];
+
+/// Starts a server that refuses ranges of over `max_hours`, with this status.
+async fn serve(max_hours: i64, status: StatusCode) -> Client {
+    let respond = move |form: String| async move {
+        let numbers: Vec<i64> = form.split(['+', '&']).flat_map(str::parse).collect();
+        let times = numbers[0]..numbers[1];
+        if times.end - times.start > max_hours * HOUR {
+            let error = "Query would scan 432 Parquet files.\n\nTo remove this limitation, upgrade";
+            return (status, json!({"error": error}).to_string());
+        }
+
+        let mut body = String::new();
+        for (host, hours) in STORED {
+            let rows = hours.iter().map(|hour| [hour * HOUR, 1]);
+            let mut rows: Vec<_> = rows.filter(|[time, _]| times.contains(time)).collect();
+            // `LIMIT 1` leaves all rows if each has another field.
+            if form.contains("DESC") {
+                rows.reverse();
+            }
+            if !rows.is_empty() {
+                let series = json!({
+                    "name": "m", "tags": {"host": host}, "columns": ["time", "v"], "values": rows,
+                });
+                body += &json!({"results": [{"series": [series]}]}).to_string();
+            }
+        }
+        (StatusCode::OK, body)
+    };
+
+    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.expect("a free port");
+    let urls = vec![format!("http://{}", listener.local_addr().expect("bound"))];
+    tokio::spawn(axum::serve(listener, Router::new().fallback(respond)).into_future());
+    Client::new(Settings { urls, ..Settings::default() }).expect("valid settings")
+}
+
+fn measurement() -> Measurements {
+    Measurements { dbrp: ("d".into(), "autogen".into()), name: Some("m".into()) }
+}
+
+/// The host and hour of each point that is read, or the error.
+async fn read(client: &Client, only_latest: bool, limit: usize) -> Result<String, String> {
+    let extent = Extent { times: &TIMES, series: &[], only_latest };
+    let mut points = Vec::new();
+    measurement().read(client, extent, &IntegerFields::default(), limit, &mut points).await?;
+    let show = |point: &Arc<Point>| {
+        format!("{}{}", point.tags.get("host").expect("a tag"), point.time.0 / HOUR)
+    };
+    Ok(points.iter().map(show).collect::<Vec<_>>().join(" "))
+}
+
+#[tokio::test]
+async fn slices_give_the_same_results_as_one_query() {
+    for (max_hours, status) in
+        [(4, StatusCode::OK), (2, StatusCode::OK), (1, StatusCode::INTERNAL_SERVER_ERROR)]
+    {
+        let client = serve(max_hours, status).await;
+        for (only_latest, limit, expected) in
+            [(false, 9, "a0 a1 a2 a3 b0 b1"), (true, 9, "a3 b1"), (true, 0, "a3")]
+        {
+            let found = read(&client, only_latest, limit).await;
+            assert_eq!(found.as_deref(), Ok(expected), "{max_hours}");
+        }
+        assert_eq!(measurement().newest(&client, &TIMES).await, Ok(Some(Time(3 * HOUR))));
+        assert_eq!(measurement().count(&client, &TIMES).await, Ok(6));
+    }
+}
+
+#[tokio::test]
+async fn slicing_ends_at_a_minute() {
+    let error = read(&serve(0, StatusCode::OK).await, false, 9).await.expect_err("refused");
+    let expected = "InfluxDB refuses to read even a minute of data at 1970-01-01T00:00:00Z: \
+                    Query would scan 432 Parquet files.";
+    assert_eq!(error, expected);
+}
+
+#[test]
+fn a_series_must_have_all_tags_of_one_entry() {
+    let tags = |names: &[&str]| -> Tags {
+        names.iter().map(|name| (Str::from(*name), Str::from("x"))).collect()
+    };
+    for (series, expected) in [
+        (vec![], None),
+        (vec![tags(&["a"]), tags(&[])], None),
+        (
+            vec![tags(&["a", "b"]), tags(&["c"])],
+            Some(r#"("a"::tag = 'x' AND "b"::tag = 'x') OR ("c"::tag = 'x')"#),
+        ),
+    ] {
+        let extent = Extent { times: &TIMES, series: &series, only_latest: false };
+        assert_eq!(extent.condition().as_deref(), expected);
+    }
+}
