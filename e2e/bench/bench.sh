@@ -25,11 +25,12 @@ part_site() {
     on_disk usual_site.py
 }
 
-part arrival 2 'the cost of pushing, compared with a subscription'
+part arrival 5 'pushing and polling, each compared with a subscription'
 part_arrival() {
     packages influxdb
     build kapacitord
     on_disk pushing.py
+    on_disk polling.py
 }
 
 part counts 6 'instructions and bytes, compared with their recorded values'
