@@ -66,6 +66,15 @@ part_faults() { comparison faults; }
 part writers 22 'late and repeated points, restarts of InfluxDB, and the set-ups of Telegraf'
 part_writers() { comparison writers; }
 
+part direct 9 'pauses, kills and partitions while writers write directly to the members'
+part_direct() { comparison direct; }
+
+part polling 17 'polling under faults, and with writers that lag or change to pushing'
+part_polling() {
+    comparison polling
+    step e2e/comparison/uneven_writers.py --programs "$programs" --seed "$seed"
+}
+
 part overload 35 'too little CPU or memory; needs the right to create cgroups'
 part_overload() {
     comparison overload

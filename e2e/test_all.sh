@@ -50,6 +50,12 @@ clippy() {
     step nice -n 19 cargo clippy --quiet --test '*' -- -D warnings
 }
 
+# gaps_and_polling COMMAND…: the comparisons in which members read points from InfluxDB.
+gaps_and_polling() {
+    step "$@" --members 1 --rest 10 --faults backfill,writers-cut-off-20s,restart-all,all-writes-refused,kill-all,influxdb-down-10s
+    step "$@" --members 2 --rest 10 --setup polling --faults rolling-restart
+}
+
 # The parts would download these themselves, while nothing else runs.
 downloads() {
     local name
@@ -112,7 +118,7 @@ part_comparison() {
     packages --tests
     debug_build
     local compare=(e2e/comparison/main.py --programs "$programs" --lateness 15)
-    background step "${compare[@]}" --members 1 --rest 10 --faults backfill,writers-cut-off-20s,restart-all,all-writes-refused,kill-all,influxdb-down-10s
+    background gaps_and_polling "${compare[@]}"
     step "${compare[@]}" --rest 10 --faults pause-3s,refused-writes,no-network-4s,join
     step "${compare[@]}" --members 2 --rest 3 --setup several-urls --faults abandoned-requests,retries
 }

@@ -4,8 +4,6 @@ import collections
 import threading
 import time
 
-import setups
-
 BATCH = 1000  # lines in one request: Telegraf's default
 FLUSHES_PER_SECOND = 5
 SOURCE = "stream|from().measurement('ballast')"
@@ -19,17 +17,20 @@ def rule(period, every):
     return SOURCE + window + """|mean('value')|alert().crit(lambda: "mean" < 0)\n"""
 
 
-class Ballast(threading.Thread):
+class Ballast:
     """Writes a point of each series every `interval` seconds. Refused points are buffered."""
 
-    def __init__(self, lab, series, interval):
-        super().__init__(daemon=True)
-        self.url = setups.Url(lab.influxd.address, setups.WRITE_V1)
+    def __init__(self, outputs, series, interval):
+        self.outputs = outputs
         self.series = series
         self.interval = interval
         self.is_cut_off = False
 
-    def run(self):
+    def start(self):
+        for output in self.outputs:
+            threading.Thread(target=self.write, args=[output], daemon=True).start()
+
+    def write(self, output):
         buffer = collections.deque()
         flush = int(time.time()) * FLUSHES_PER_SECOND
         while True:
@@ -38,7 +39,7 @@ class Ballast(threading.Thread):
             buffer.extend(self.lines(flush))
             while buffer and not self.is_cut_off:
                 batch = [buffer.popleft() for _ in range(min(BATCH, len(buffer)))]
-                if not self.url.accepts('\n'.join(batch)):
+                if not output('\n'.join(batch)):
                     buffer.extendleft(reversed(batch))
                     break
 

@@ -1,6 +1,7 @@
 """What goes wrong. Each function causes its trouble, sleeps while it lasts, and ends it.
 
 FAULTS         one member of each task still gets every point
+LONG_FAULTS    the same, for longer than any window
 GAPS           no member gets the points, but InfluxDB has them, or gets them when it is back
 WRITER_FAULTS  the cluster is healthy, but points come late, twice or from long ago
 SCENARIOS      all members could take themselves for behind, and leave the sending to each other
@@ -20,6 +21,7 @@ from fleet import HOSTS, Sample
 from harness.checks import check, until
 from lab import DELAY, HTTP, INFLUXD
 from load import Mishap
+from partition import FIRST_SECONDS
 from truth import Redefinition
 
 COPIES = 'kapacitor_task_copies_total'
@@ -39,6 +41,9 @@ class Stage:
         self.state_count_limit = 5
         self.redefinitions = []
         self.outages = []  # of InfluxDB: (first, last) times
+        # The same for members, if the writers write directly to them.
+        self.pauses = []
+        self.partitions = []
         self.checks = []  # a scenario's own: (what must be true, whether it is, what was seen)
 
     def victim(self):
@@ -54,15 +59,18 @@ class Stage:
         return sum(member.metric(COPIES) for member in self.lab.members)
 
 
-def none(stage):
-    time.sleep(10)
+def none(stage, seconds=10):
+    time.sleep(seconds)
 
 
 def pause(stage, seconds):
     victim = stage.victim()
+    first = time.time()
     victim.pause()
     time.sleep(seconds)
     victim.resume()
+    if stage.lab.setup.is_direct:
+        stage.pauses.append((first, time.time()))
 
 
 def refused_writes(stage):
@@ -122,12 +130,19 @@ def kill(stage):
     victim.wait_until_ready()
 
 
-def partition(stage):
-    """The other members cannot reach one of them. InfluxDB and the receiver reach all."""
+def partition(stage, seconds=20):
+    """The other members cannot reach one of them. InfluxDB, writers and the receiver reach all."""
     lab = stage.lab
+    if lab.setup.is_direct:
+        # The first seconds could fill a whole interval of our `deadman`, which they cannot at
+        # Telegraf's real pace. So they are divided between two intervals.
+        time.sleep(-(time.time() + FIRST_SECONDS / 2) % tasks.DEADMAN_INTERVAL)
+    first = time.time()
     lab.network.cut(stage.victim().number, [member.number for member in lab.members])
-    time.sleep(20)
+    time.sleep(seconds)
     lab.network.heal()
+    if lab.setup.is_direct:
+        stage.partitions.append((first, time.time()))
 
 
 def redefine(stage):
@@ -222,6 +237,10 @@ FAULTS = {
     'remove-offline': remove_offline,
     'remove': remove,
     'none': none,
+}
+LONG_FAULTS = {
+    'none-60s': functools.partial(none, seconds=60),
+    'partition-90s': functools.partial(partition, seconds=90),
 }
 
 

@@ -9,7 +9,7 @@ import tempfile
 import time
 import urllib.parse
 
-from harness.checks import until
+from harness.checks import until, until_equal
 from harness.influxd import NO_QUERY_LOG, Influxd
 from harness.member import DEFAULT_PORTS, Member, kapacitord
 from harness.network import HERE, Network, address, within
@@ -19,6 +19,8 @@ INFLUXD = 99  # a host; those of the cluster are 1, 2, …
 HTTP = DEFAULT_PORTS.http
 DELAY = 10  # seconds: delay-per-member, the default
 LATENESS = 30  # seconds: the default of `[task] lateness`
+POLL_INTERVAL = 10  # seconds
+POLL_TAKES = 2  # seconds, at most
 RESULTS = 'results'  # the database for influxDBOut
 
 Alert = collections.namedtuple('Alert', 'id time level message arrived')
@@ -40,7 +42,7 @@ class LabMember(Member):
         self.number = number
         influxdb = {'enabled': True, 'urls': [lab.influxd.url]}
         options = {'influxdb': [influxdb]}
-        if not lab.subscribes:
+        if not lab.setup.subscribes:
             influxdb['disable-subscriptions'] = True
         if lab.task_members:
             options['cluster'] = {'task-members': lab.task_members}
@@ -77,11 +79,12 @@ class LabMember(Member):
 class Lab:
     """All processes. `close` always stops them."""
 
-    def __init__(self, programs, task_members, lateness, subscribes):
+    def __init__(self, programs, task_members, lateness, setup):
         self.programs = programs
         self.task_members = task_members
         self.lateness = lateness
-        self.subscribes = subscribes
+        self.setup = setup
+        self.poll_delay = POLL_INTERVAL if setup.polls else 0  # seconds by which all may be later
         self.dir = tempfile.mkdtemp(prefix='kapacitor-comparison-')
         self.began = time.time()
         self.network = Network()
@@ -102,7 +105,7 @@ class Lab:
             self.influxd.query('CREATE DATABASE "%s"' % database)
         for new in [self.start_member(n + 1) for n in range(members)]:
             self.join(new)
-        if self.subscribes:
+        if self.setup.subscribes:
             for m in self.members:
                 until('%s has one subscription' % m, lambda: len(self.subscriptions(m)) == 1)
 
@@ -124,8 +127,18 @@ class Lab:
         until(
             'no task is behind',
             lambda: not any(member.metric('kapacitor_tasks_behind') for member in self.members),
-            2 * DELAY,
+            2 * DELAY + self.poll_delay,
         )
+
+    def polled_databases(self):
+        """Their number on each member."""
+        return [member.metric('kapacitor_polled_databases') for member in self.members]
+
+    def wait_for_first_poll(self, databases=1):
+        """New tasks get only the last 30 s of what was stored before their first poll."""
+        # The metric may be from a poll that began before the last task was defined.
+        time.sleep(POLL_INTERVAL + POLL_TAKES)
+        until_equal('all members poll', self.polled_databases, [databases] * len(self.members), interval=0.5)
 
     def subscriptions(self, member):
         """The names of the subscriptions that lead to a member."""

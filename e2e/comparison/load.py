@@ -85,7 +85,7 @@ class Writer(threading.Thread):
     def send(self, samples):
         lines = line_protocol(samples)
         began = time.time()
-        is_accepted = any(url.accepts(lines) for url in self.output())
+        is_accepted = self.output(lines)
         self.requests.append(Request(began, time.time(), is_accepted, samples))
         return is_accepted
 
@@ -93,20 +93,20 @@ class Writer(threading.Thread):
 class Load:
     """All writers. Those in `feeding` lead to the members, and those in `storing` to InfluxDB."""
 
-    def __init__(self, lab, setup, seed):
+    def __init__(self, lab, seed):
         self.fleet = Fleet(seed)
         telegrafs = [(HOSTS[n::TELEGRAFS], FLUSH_INTERVAL) for n in range(TELEGRAFS)]
         telegrafs += [([host], flush_interval) for host, flush_interval in LATE_HOSTS.items()]
-        self.feeding = [
-            Writer(self.fleet, hosts, output, flush_interval, '%d/%s' % (seed, hosts[0]))
-            for output in setup(lab)
-            for hosts, flush_interval in telegrafs
-        ]
-        self.storing = self.feeding
-        if not lab.subscribes:
-            # These points are only for queries and gaps, so one writer is enough.
-            [output] = setups.influxdb(lab)
-            self.storing = [Writer(self.fleet, HOSTS, output, FLUSH_INTERVAL, seed)]
+
+        def writers(outputs):
+            return [
+                Writer(self.fleet, hosts, output, flush_interval, '%d/%s' % (seed, hosts[0]))
+                for output in outputs
+                for hosts, flush_interval in telegrafs
+            ]
+
+        self.feeding = writers(lab.setup.outputs(lab))
+        self.storing = writers(setups.influxdb(lab)) if lab.setup.is_direct else self.feeding
         self.writers = {*self.feeding, *self.storing}
         self.punctual = [writer for writer in self.feeding if writer.flush_interval == FLUSH_INTERVAL]
 

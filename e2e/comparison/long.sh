@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # The long runs of the comparison, for `make soak`. They need release programs.
 # Prints the command that repeats each run, and keeps the logs of those that fail.
-#   long.sh PROGRAMS faults|writers|overload [SEED]
+#   long.sh PROGRAMS faults|writers|direct|polling|overload [SEED]
 set -uo pipefail
 seed=${3:-1}
 main=("$(dirname "$0")/main.py" --programs "${1:?directory of kapacitord}" --seed "$seed")
@@ -73,6 +73,14 @@ writers)
     # Outages that are less than 70 s apart are a double fault (docs/rare-cases.md).
     together "--faults influxdb-down-10s,influxdb-down-100s,influxdb-down-7m --rest 75 --members "{1,3}
     ;;
+direct)
+    together "--faults pause-3s,pause-20s,kill --rest 30 --setup "{several-urls,balancer}
+    # Totals may stay off after a partition, so no other kind of fault follows it.
+    together "--faults partition-90s,partition --rest 45 --setup "{several-urls,balancer}
+    ;;
+polling)
+    together "--setup polling --faults "{"none-60s,rolling-restart,kill --rest 45","influxdb-down-10s,influxdb-down-100s --rest 75"}
+    ;;
 overload)
     together "--overload limit"
     together "--overload "{writers-cut-off,starve-one,expensive}
@@ -80,7 +88,7 @@ overload)
     against_one burst
     ;;
 *)
-    echo "usage: long.sh PROGRAMS faults|writers|overload [SEED]" >&2
+    echo "usage: long.sh PROGRAMS faults|writers|direct|polling|overload [SEED]" >&2
     exit 2
     ;;
 esac

@@ -7,6 +7,8 @@ must send the alerts, store the points, and end with the state that truth.py com
   leave out only those that repeat a level.
 - In a scenario it must also never fall silent. If no member had all points, only the final levels
   must be right, and the members must agree.
+- With --setup polling, no alert may be false, and an outage of InfluxDB is not a gap.
+- With direct writers, a partition may spoil some results. partition.py says which.
 - With --overload, the members are short of CPU. overload.py has those cases and their checks.
 
 Prints a table in Markdown (verdict.py explains the columns), then the checks, and exits with 1 if
@@ -21,7 +23,7 @@ import time
 
 import overload
 import tasks
-from faults import FAULTS, GAPS, SCENARIOS, WRITER_FAULTS, Stage
+from faults import FAULTS, GAPS, LONG_FAULTS, SCENARIOS, WRITER_FAULTS, Stage
 from harness import network
 from harness.checks import CheckFailed
 from lab import DELAY, LATENESS, Lab
@@ -35,7 +37,7 @@ END = 10  # seconds of unchanging points after the last rest
 # The same if all members have missed points: the longest window must move past the gap.
 END_IF_INCOMPLETE = 45
 LAST_TURN = 2 * DELAY  # seconds that the cluster may take after the last result is due
-CHOICES = {**FAULTS, **WRITER_FAULTS, **GAPS}  # for --faults
+CHOICES = {**FAULTS, **LONG_FAULTS, **WRITER_FAULTS, **GAPS}  # for --faults
 
 
 def parse_options():
@@ -44,7 +46,7 @@ def parse_options():
     parser.add_argument('--members', type=int, default=3)
     parser.add_argument('--task-members', type=int, default=0, help='members that run each task; default: all')
     parser.add_argument(
-        '--setup', choices=SETUPS, default='influxdb', help='where the writers write; default: influxdb'
+        '--setup', choices=SETUPS, default='influxdb', help='how points reach members; default: influxdb'
     )
     parser.add_argument('--lateness', type=int, default=LATENESS, help='of all tasks, in seconds; default: %(default)s')
     what = parser.add_mutually_exclusive_group()
@@ -54,7 +56,7 @@ def parse_options():
         default=[name for name in FAULTS if name != 'none'],
         metavar='A,B,…',
         help='each happens once, in order; default: all of %s. These happen only if named: %s'
-        % (', '.join(FAULTS), ', '.join([*WRITER_FAULTS, *GAPS])),
+        % (', '.join(FAULTS), ', '.join([*LONG_FAULTS, *WRITER_FAULTS, *GAPS])),
     )
     what.add_argument('--scenario', choices=SCENARIOS, metavar='NAME', help='one of ' + ', '.join(SCENARIOS))
     what.add_argument('--overload', choices=overload.CASES, metavar='NAME', help='one of ' + ', '.join(overload.CASES))
@@ -77,8 +79,9 @@ def play(stage, steps, complete, options):
     load = stage.load
     began = load.fleet.began
     load.write_history()
-    # The first points of a series are taken as they come, so no write may overtake the history.
-    tasks.wait_until_processed(lab, 'total', began)
+    if not lab.setup.polls:
+        # The first points of a series are taken as they come, so no write may overtake the history.
+        tasks.wait_until_processed(lab, 'total', began)
     load.start()
     troubles = [('start', began, began)]
     tasks.wait_until_processed(lab, 'total', int(time.time()) + START)
@@ -104,7 +107,7 @@ def play(stage, steps, complete, options):
 
 def compare_when_done(lab, truth, phases, complete):
     """Waits until nothing is left to send and all checks hold, or until the time is up."""
-    time.sleep(lab.lateness)  # the last results across hosts are not due before
+    time.sleep(lab.lateness + lab.poll_delay)  # the last results across hosts are not due before
     end = time.time() + LAST_TURN
     while True:
         pending = any(member.metric('kapacitor_alert_pending') for member in lab.members)
@@ -131,9 +134,9 @@ def run(lab, options):
         '%d members run %d tasks, each on %d; seed %d'
         % (options.members, len(defined), lab.members_per_task(), options.seed)
     )
-    stage = Stage(lab, Load(lab, SETUPS[options.setup], options.seed), options.seed)
+    stage = Stage(lab, Load(lab, options.seed), options.seed)
     phases = play(stage, steps, complete, options)
-    truth = Truth(defined, stage.load, stage.redefinitions, lab.lateness, stage.outages)
+    truth = Truth(defined, stage)
     comparison = compare_when_done(lab, truth, phases, complete)
     return comparison, [*comparison.checks(), *stage.checks]
 
@@ -145,14 +148,28 @@ def show(lab, comparison, verbose):
     print('', comparison.table(), '', *comparison.by_task(), sep='\n')
 
 
-def main():
-    options = parse_options()
+def isolate():
+    """Gives the run its own network, without proxies. SIGTERM then lets it clean up."""
     network.isolate()
     for name in list(os.environ):
         if name.lower().endswith('_proxy'):
             del os.environ[name]
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
-    lab = Lab(options.programs, options.task_members, options.lateness, subscribes=options.setup == 'influxdb')
+
+
+def report(checks):
+    """Prints the checks, and returns the exit status."""
+    for what, true, seen in checks:
+        print('%-6s  %s (%s)' % ('ok' if true else 'FAILED', what, seen))
+    failed = sum(not true for _, true, _ in checks)
+    print('%d passed, %d failed' % (len(checks) - failed, failed))
+    return 1 if failed else 0
+
+
+def main():
+    options = parse_options()
+    isolate()
+    lab = Lab(options.programs, options.task_members, options.lateness, SETUPS[options.setup])
     try:
         comparison, checks = overload.run(lab, options) if options.overload else run(lab, options)
         show(lab, comparison, options.verbose)
@@ -160,11 +177,7 @@ def main():
         checks = [('the run comes to its end', False, '%s; --keep DIR keeps the logs' % error)]
     finally:
         lab.close(options.keep)
-    for what, true, seen in checks:
-        print('%-6s  %s (%s)' % ('ok' if true else 'FAILED', what, seen))
-    failed = sum(not true for _, true, _ in checks)
-    print('%d passed, %d failed' % (len(checks) - failed, failed))
-    return 1 if failed else 0
+    return report(checks)
 
 
 if __name__ == '__main__':

@@ -13,7 +13,6 @@ import time
 import typing
 
 import ballast
-import setups
 import tasks
 from faults import Stage, writers_cut_off
 from harness.api import Server
@@ -61,8 +60,9 @@ class Monitor(threading.Thread):
 
 class OverloadStage(Stage):
     def __init__(self, lab, case, seed):
-        super().__init__(lab, Load(lab, setups.influxdb, seed), seed)
-        self.ballast = ballast.Ballast(lab, case.series, case.interval)
+        super().__init__(lab, Load(lab, seed), seed)
+        outputs = {writer.output for writer in self.load.writers}
+        self.ballast = ballast.Ballast(outputs, case.series, case.interval)
         self.monitors = [Monitor(member) for member in lab.members]
         self.needed_cores = None
 
@@ -251,5 +251,5 @@ def run(lab, options):
         finish(stage)
     fleet = stage.load.fleet
     phase = Phase(name, fleet.began, recovered, fleet.end - 1)
-    comparison = Comparison(lab, Truth(judged, stage.load, [], lab.lateness), [phase], complete=False)
+    comparison = Comparison(lab, Truth(judged, stage), [phase], complete=False)
     return comparison, [*checks(case, comparison, list(stage.gaps())), *stage.checks]

@@ -1,13 +1,15 @@
 """The ways in which Telegraf's points reach a cluster (docs/telegraf.md).
 
-A set-up returns its outputs. An output is a function that returns the URLs for one write, in the
-order in which they are tried.
+A set-up has outputs. An output is a function that sends one write, and returns whether it was
+accepted.
 """
 
+import http.client
 import random
 import threading
 import time
 import typing
+from http import HTTPStatus
 
 from harness.api import Server
 
@@ -21,32 +23,34 @@ class Url(typing.NamedTuple):
     address: str
     path: str
 
-    def accepts(self, lines):
+    def post(self, lines):
+        """Returns the status, or None if there is no response."""
         try:
-            Server(self.address, TIMEOUT).post_lines(self.path, lines)
-        except OSError:
-            return False
-        return True
+            return Server(self.address, TIMEOUT).ask('POST', self.path, lines).status
+        except (OSError, http.client.HTTPException):
+            return None
+
+    def accepts(self, lines):
+        return self.post(lines) == HTTPStatus.NO_CONTENT
 
 
 def influxdb(lab):
-    """InfluxDB passes the points on through subscriptions."""
-    return [lambda: [Url(lab.influxd.address, WRITE_V1)]]
+    return [Url(lab.influxd.address, WRITE_V1).accepts]
 
 
 def several_urls(lab):
     """`outputs.influxdb` tries its URLs in random order."""
 
-    def output():
+    def output(lines):
         urls = [Url(member.address, '/cluster' + WRITE_V1) for member in lab.members]
         random.shuffle(urls)
-        return urls
+        return any(url.accepts(lines) for url in urls)
 
     return [output]
 
 
 def balancer(lab):
-    """A write tries only one member, which was ready at the last health check."""
+    """A write goes to a member that was ready at the last health check. Only a 503 is retried."""
     ready = list(lab.members)
 
     def is_ready(member):
@@ -61,13 +65,38 @@ def balancer(lab):
             time.sleep(HEALTH_CHECK_INTERVAL)
             ready = list(filter(is_ready, lab.members))
 
+    def output(lines):
+        members = ready or lab.members
+        for member in random.sample(members, len(members)):
+            status = Url(member.address, '/cluster' + WRITE_V2).post(lines)
+            if status != HTTPStatus.SERVICE_UNAVAILABLE:
+                return status == HTTPStatus.NO_CONTENT
+        return False
+
     threading.Thread(target=check_health, daemon=True).start()
-    return [lambda: [Url(random.choice(ready or lab.members).address, '/cluster' + WRITE_V2)]]
+    return [output]
 
 
 def each_member(lab):
     """Each member has its own output and buffer. A restart shows why the docs advise against it."""
-    return [lambda member=member: [Url(member.address, WRITE_V1)] for member in lab.members]
+    return [Url(member.address, WRITE_V1).accepts for member in lab.members]
 
 
-SETUPS = {'influxdb': influxdb, 'several-urls': several_urls, 'balancer': balancer, 'each-member': each_member}
+class Setup(typing.NamedTuple):
+    outputs: typing.Callable  # takes the lab
+    subscribes: bool = False
+    polls: bool = False
+
+    @property
+    def is_direct(self):
+        """Whether the outputs lead to the members. Each writer then has one more, for InfluxDB."""
+        return not self.subscribes and not self.polls
+
+
+SETUPS = {
+    'influxdb': Setup(influxdb, subscribes=True),
+    'polling': Setup(influxdb, polls=True),
+    'several-urls': Setup(several_urls),
+    'balancer': Setup(balancer),
+    'each-member': Setup(each_member),
+}

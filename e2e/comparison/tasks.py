@@ -236,6 +236,8 @@ def define(lab, tasks):
         return all(len(runners[name]) == lab.members_per_task() for name in tasks)
 
     until('each task runs on its members', all_run)
+    if lab.setup.polls:
+        lab.wait_for_first_poll()
 
 
 def wait_until_processed(lab, name, end):

@@ -7,6 +7,10 @@ In four cases the result also depends on when the samples were written. It is th
 - A window across hosts has a sample that lagged behind the others by more than `lateness`. The
   time in which InfluxDB was down does not count.
 Only the writers' own records decide this, and nothing that a member reports.
+
+A `deadman` usually counts a point when it is written. But members may poll, and a paused member may
+get a direct write long after its retry. In such runs, a point may count at any moment from its own
+time to its last arrival.
 """
 
 import collections
@@ -15,9 +19,12 @@ import math
 
 import nodes
 from lab import Alert
+from partition import FIRST_SECONDS
+from setups import TIMEOUT
 from tasks import ACROSS_PERIOD, DEADMAN_INTERVAL, QUERY_EVERY, QUERY_OFFSET, QUERY_PERIOD
 
 UNDER_WAY = 2  # seconds that a point may take from its writer to a task
+FORWARDED_WITHIN = 1  # seconds from the response to a direct write until all members have it
 NOTICED_WITHIN = 5  # seconds until a member knows that InfluxDB is down
 
 # The rule of a task changes for the samples from this time on.
@@ -41,13 +48,20 @@ def next_deadman_check(time):
 class Truth:
     """Ids are TASK/GROUP. The `arrived` of an alert is the time at which it was due."""
 
-    def __init__(self, tasks, load, redefinitions, lateness, outages=()):
+    def __init__(self, tasks, stage):
+        load = stage.load
         self.tasks = tasks
-        self.redefinitions = redefinitions
-        self.lateness = lateness
-        self.outages = outages
+        self.fleet = load.fleet
+        self.redefinitions = stage.redefinitions
+        self.lateness = stage.lab.lateness
+        self.is_polled = stage.lab.setup.polls
+        self.poll_delay = stage.lab.poll_delay
+        self.outages = stage.outages
+        self.pauses = stage.pauses
+        self.partitions = stage.partitions
         # The times at which a `deadman` may be on hold.
-        self.holds = [(first - UNDER_WAY, last + 3 * DEADMAN_INTERVAL + UNDER_WAY) for first, last in outages]
+        margin = UNDER_WAY + self.poll_delay
+        self.holds = [(first - margin, last + 3 * DEADMAN_INTERVAL + margin) for first, last in self.outages]
         self.fed = first_accepted(load.feeding)
         self.stored = first_accepted(load.storing)
         self.alerts = []
@@ -108,7 +122,8 @@ class Truth:
             self.points.update({(id, time): value for time, value in results if time % task.stores_every == 0})
         if task.rule:
             self.alerts += [
-                Alert(id, time, level, value, due(time)) for time, level, value in self.events(name, results)
+                Alert(id, time, level, value, due(time) + self.poll_delay)
+                for time, level, value in self.events(name, results)
             ]
         if task.is_across_hosts:
             for end, _ in results:
@@ -129,6 +144,54 @@ class Truth:
                 self.undecided[id].append((end - QUERY_PERIOD, end + QUERY_EVERY))
 
     def add_deadman(self, requests):
+        if self.is_polled or self.pauses or self.partitions:
+            for host, levels in self.deadman_levels(requests):
+                self.add_deadman_by_levels('deadman/host=' + host, levels)
+        else:
+            self.add_deadman_by_writes(requests)
+
+    def deadman_levels(self, requests):
+        """Yields each host with the (time, level) of those checks that have only one right level.
+
+        The level is OK if the interval holds both the time of a point and its first write, even a
+        refused one. It is CRITICAL if no point can count in the interval.
+        """
+        margin = 0 if self.is_polled else FORWARDED_WITHIN
+        certain = collections.defaultdict(set)
+        possible = collections.defaultdict(set)
+        for request in requests:
+            reaches_all = not any(
+                cut - margin <= request.ended and request.began <= cut + FIRST_SECONDS for cut, _ in self.partitions
+            )
+            latest = next_deadman_check(self.last_arrival(request) + margin)
+            for sample in (sample for sample in request.samples if sample.has_beat):
+                earliest = next_deadman_check(sample.time)
+                possible[sample.host].update(range(earliest, latest + 1, DEADMAN_INTERVAL))
+                if reaches_all and request.ended + margin < earliest:
+                    certain[sample.host].add(earliest)
+
+        checks = range(next_deadman_check(self.fleet.began), self.fleet.end + 4 * DEADMAN_INTERVAL, DEADMAN_INTERVAL)
+        for host in possible:
+            decided = (time for time in checks if time in certain[host] or time not in possible[host])
+            yield host, [(time, 'OK' if time in certain[host] else 'CRITICAL') for time in decided]
+
+    def last_arrival(self, request):
+        """A request that has timed out at a paused member arrives there when the pause ends."""
+        has_timed_out = request.ended - request.began >= TIMEOUT
+        return max([request.ended, *(last for first, last in self.pauses if has_timed_out and first < request.ended)])
+
+    def add_deadman_by_levels(self, id, levels):
+        start = next_deadman_check(self.fleet.began) - DEADMAN_INTERVAL, 'OK'
+        for (before, previous), (time, level) in itertools.pairwise([start, *levels]):
+            earliest = before + DEADMAN_INTERVAL
+            if level != previous:
+                self.expect_deadman(id, earliest, level)
+            if level != previous and time == earliest + DEADMAN_INTERVAL:
+                self.twins.add((id, time, level))
+            elif time > earliest:
+                self.undecided[id].append((earliest, time))
+
+    def add_deadman_by_writes(self, requests):
         """A refused request counts, too: its hosts are alive, and must not be reported."""
         beats = collections.defaultdict(list)
         for request in requests:
@@ -147,5 +210,8 @@ class Truth:
         time = next_deadman_check(request.began + wait)
         if request.ended + wait + UNDER_WAY > time:
             self.twins.add((id, time + DEADMAN_INTERVAL, level))
+        self.expect_deadman(id, time, level)
+
+    def expect_deadman(self, id, time, level):
         self.undecided[id] += [(first, last) for first, last in self.holds if first <= time <= last]
-        self.alerts.append(Alert(id, time, level, '-', time))
+        self.alerts.append(Alert(id, time, level, '-', time + self.poll_delay))

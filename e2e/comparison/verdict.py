@@ -10,17 +10,19 @@ other text     it has another computed value in its message
 points         of influxDBOut, for single hosts; missing and wrong ones have their own columns
 sums           results across hosts: sums, means, ratios and percentiles; a missing one is wrong
 
-Three kinds of difference are by design. They have their own columns, and fail no check:
+Four kinds of difference are by design. They have their own columns, and fail no check:
 repeats        an alert from the time of a gap was not sent, and would only have repeated a level
 twins          a write was under way as an interval of `deadman` ended, and members sent its alert
                for both intervals
 undecided      the data allows more than one result (see truth.py)
+spoiled        it depends on direct writes in the first seconds of a partition (see partition.py)
 """
 
 import collections
 import itertools
 import math
 
+import partition
 import tasks
 from faults import GAPS, WRITER_FAULTS
 from fleet import LATE_HOSTS
@@ -34,7 +36,7 @@ LATE = 5  # seconds
 MAX_SILENCE = 2 * DELAY  # seconds
 CATCHING_UP = 5  # seconds after a gap whose points may still be read from InfluxDB
 # In these phases, a single duplicate is too many.
-NEVER_TWICE = {*WRITER_FAULTS, 'rolling-restart', 'none'}
+NEVER_TWICE = {*WRITER_FAULTS, 'rolling-restart', 'none', 'none-60s'}
 NEVER_FALSE = {*NEVER_TWICE, *GAPS, 'edit'}  # the same for a false alert
 NOT_FROM_THE_FLEET = {
     'deadman/nil',  # raised if an interval ends between the task's definition and the first write
@@ -58,6 +60,7 @@ COLUMNS = [
     'repeats',
     'twins',
     'undecided',
+    'spoiled',
 ]
 
 # A fault, which ends at `recovered`, and the rest after it.
@@ -82,15 +85,20 @@ def is_same(seen, right):
     return math.isclose(float(seen), right, abs_tol=1e-9)
 
 
-def align_deadman(sent, right):
-    """Gives each `deadman` alert its true time. By a member's clock it may be one interval off."""
-    right_keys = set(map(key, right))
+def align_deadman(sent, truth):
+    """Gives each `deadman` alert its true time. By a member's clock it may be one interval off.
+
+    Polled points do not count by that clock, so then only a twin can stand for the alert.
+    """
+    right_keys = set(map(key, truth.alerts))
     sent_keys = set(map(key, sent))
     unmatched = sorted(k for k in right_keys - sent_keys if task_of(k[0]) == 'deadman')
     times = {}
     for id, time, level in unmatched:
         for near in range(time - DEADMAN_INTERVAL, time + DEADMAN_INTERVAL + 1):
             twin = id, near, level
+            if truth.is_polled and twin not in truth.twins:
+                continue
             if twin in sent_keys and twin not in right_keys and twin not in times:
                 times[twin] = time
                 break
@@ -204,7 +212,7 @@ def is_between(finding, truth, first, last):
     # Only a `deadman` raises alerts with other ids, when it cannot reach InfluxDB.
     task = truth.tasks.get(task_of(finding.id), truth.tasks['deadman'])
     wait = truth.lateness if task.is_across_hosts else max(LATE_HOSTS.get(host, FLUSH_INTERVAL) for host in task.hosts)
-    return first - UNDER_WAY - wait <= finding.time <= last
+    return first - UNDER_WAY - truth.poll_delay - wait <= finding.time <= last
 
 
 def repeats_in(truth):
@@ -216,16 +224,27 @@ def repeats_in(truth):
         levels[alert.id] = alert.level
 
 
+def gaps_in(phases, truth):
+    """The (first, last) times of the faults after which the members may have to fill a gap."""
+    yield from truth.partitions
+    for phase in phases:
+        polling_goes_on = truth.is_polled and phase.name.startswith('influxdb-down')
+        if phase.name in GAPS and not polling_goes_on:
+            yield phase.first, phase.recovered
+
+
 def excuse(finding, truth, phases, repeats):
     """Moves a difference that is by design to its own column."""
     column, id, time, detail = finding
     if column not in (*TOTALS, 'duplicates') and truth.is_undecided(id, time):
         return finding._replace(column='undecided', detail='%s: %s' % (column, detail))
+    if column not in (*TOTALS, 'duplicates') and partition.is_spoiled(truth, id, time):
+        return finding._replace(column='spoiled', detail='%s: %s' % (column, detail))
     if column == 'false' and (id, time, detail) in truth.twins:
         return finding._replace(column='twins')
     if column == 'lost' and (id, time, detail) in repeats:
-        gaps = [phase for phase in phases if phase.name in GAPS]
-        if any(is_between(finding, truth, gap.first, gap.recovered + CATCHING_UP) for gap in gaps):
+        gaps = gaps_in(phases, truth)
+        if any(is_between(finding, truth, first, last + CATCHING_UP) for first, last in gaps):
             return finding._replace(column='repeats')
     return finding
 
@@ -235,6 +254,7 @@ def is_true_state(state, truth, name):
     return state.keys() == truth.states[name].keys() and all(
         seconds(state[group]['time']) == time and is_same(state[group][field], value)
         for group, (time, value) in truth.states[name].items()
+        if not partition.is_spoiled(truth, '%s/%s' % (name, group), time)
     )
 
 
@@ -276,7 +296,7 @@ class Comparison:
         last = phases[-1].last
         repeats = set(repeats_in(truth))
         right = judged(truth.alerts, first)
-        sent = judged(align_deadman(lab.alerts(), truth.alerts), first)
+        sent = judged(align_deadman(lab.alerts(), truth), first)
         findings = [*compare_alerts(sent, right, last), *compare_points(lab, truth)]
         for phase in phases if complete else phases[-1:]:
             stuck = compare_levels(sent, right, phase.last)
@@ -284,6 +304,7 @@ class Comparison:
         self.findings = [excuse(f, truth, phases, repeats) for f in findings if first <= f.time <= last]
         self.total = collections.Counter(f.column for f in self.findings)
         self.states = list(compare_states(lab, truth, complete))
+        self.partition_checks = list(partition.checks(truth, lab.alerts())) if truth.partitions else []
         self.other_answers = differences_from_influxdb(lab, truth)
         self.silence = longest_silence(sent, first, last) if tasks.PULSES.keys() <= truth.tasks.keys() else None
 
@@ -307,6 +328,7 @@ class Comparison:
                 '%d in %d' % (n['false'], n['alerts']),
             )
             yield from self.strict_checks()
+            yield from self.partition_checks
             yield 'no sum is wrong', not n['sums wrong'], '%d wrong' % n['sums wrong']
             yield (
                 'no point of influxDBOut is missing or wrong',
@@ -320,7 +342,7 @@ class Comparison:
         false = [f for f in self.findings if f.column == 'false']
         duplicates = [f for f in self.findings if f.column == 'duplicates']
         for name, first, _, last in self.phases:
-            if name in NEVER_FALSE:
+            if name in NEVER_FALSE or self.truth.is_polled:
                 count = sum(is_between(f, self.truth, first, last) for f in false)
                 yield '%s causes no false alert' % name, not count, '%d false' % count
             if name in NEVER_TWICE:
