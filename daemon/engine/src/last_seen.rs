@@ -61,6 +61,9 @@ impl SeriesKey {
 pub struct Seen {
     /// InfluxDB is not known to have the task's last points, and so cannot fill the task's gaps.
     pub is_fed_directly: bool,
+    /// Some points come only by polling. A member that goes on with this state must poll, too,
+    /// even if other points are pushed to it.
+    pub needs_polling: bool,
     last: FxHashMap<SeriesKey, Time>,
     /// The size of `last` after old series were last dropped.
     kept: usize,
@@ -71,7 +74,7 @@ pub struct Seen {
     is_full: bool,
 }
 
-codec!(Seen { is_fed_directly, last, kept, read, skews; ..Self::default() });
+codec!(Seen { is_fed_directly, needs_polling, last, kept, read, skews; ..Self::default() });
 
 #[derive(Clone, Copy)]
 struct Skew {
@@ -88,13 +91,24 @@ codec!(Skew { by, since, is_steady });
 /// The points that were read from InfluxDB, and may still arrive live.
 #[derive(Clone, Default)]
 struct ReadPoints {
-    /// The first and last time of each series.
-    times: FxHashMap<SeriesKey, (Time, Time)>,
+    spans: FxHashMap<SeriesKey, ReadSpan>,
     /// When the last read ended.
     ended: Option<Time>,
 }
 
-codec!(ReadPoints { times, ended });
+codec!(ReadPoints { spans, ended });
+
+/// The times of the points of one series that were read.
+#[derive(Clone, Copy)]
+struct ReadSpan {
+    first: Time,
+    last: Time,
+    /// The first live point after `last`. When a host begins to push, the points in between have
+    /// yet to be polled.
+    next_live: Option<Time>,
+}
+
+codec!(ReadSpan { first, last, next_live });
 
 impl Seen {
     /// The time of the newest point of a series, if that is recent.
@@ -132,6 +146,28 @@ impl Seen {
 
     /// Records a live point.
     pub fn add(&mut self, series: SeriesKey, time: Time, now: Time) {
+        if let Some(span) = self.read.as_mut().and_then(|read| read.spans.get_mut(&series))
+            && span.last < time
+        {
+            span.next_live = Some(span.next_live.map_or(time, |next| next.min(time)));
+        }
+        self.note_arrival(series, time, now);
+    }
+
+    /// True if the task has not had this polled point. Returns `None` for an unknown series.
+    pub fn lacks(&self, series: SeriesKey, time: Time) -> Option<bool> {
+        let is_overtaken = |span: &ReadSpan| span.last < time && Some(time) < span.next_live;
+        Some(self.last(series)? < time || self.span(series).is_some_and(is_overtaken))
+    }
+
+    /// Records a polled point that the task [lacked](Self::lacks).
+    pub fn add_polled(&mut self, series: SeriesKey, time: Time, now: Time) {
+        self.note_arrival(series, time, now);
+        self.extend_span(series, time);
+    }
+
+    /// Records the time of a point, and how far that is from its arrival.
+    fn note_arrival(&mut self, series: SeriesKey, time: Time, now: Time) {
         let is_newest = self.advance(series, time, now);
         if !is_newest {
             return;
@@ -178,6 +214,9 @@ impl Seen {
             now.since(last.plus(lag)) <= REMEMBERED
         });
         self.skews.retain(|series, _| self.last.contains_key(series));
+        if let Some(read) = &mut self.read {
+            read.spans.retain(|series, _| self.last.contains_key(series));
+        }
         self.kept = self.last.len();
         self.last.shrink_to(2 * self.kept + 1);
         self.skews.shrink_to(2 * self.kept + 1);
@@ -185,15 +224,25 @@ impl Seen {
 
     /// Records a point that was read from InfluxDB.
     pub fn add_read(&mut self, series: SeriesKey, time: Time, now: Time) {
+        self.advance(series, time, now);
+        self.extend_span(series, time);
+    }
+
+    fn extend_span(&mut self, series: SeriesKey, time: Time) {
         if !self.has_room_for(series) {
             return;
         }
-        self.advance(series, time, now);
-        let read = self.read.get_or_insert_default();
-        let (_, last) = read.times.entry(series).or_insert((time, time));
-        *last = time.max(*last);
+        let new = ReadSpan { first: time, last: time, next_live: None };
+        let span = self.read.get_or_insert_default().spans.entry(series).or_insert(new);
+        span.last = time.max(span.last);
+        span.next_live.take_if(|next| *next <= time);
     }
 
+    fn span(&self, series: SeriesKey) -> Option<&ReadSpan> {
+        self.read.as_ref()?.spans.get(&series)
+    }
+
+    /// Notes that points were read until now, so that their copies are expected a while longer.
     pub fn end_read(&mut self, now: Time) {
         if let Some(read) = &mut self.read {
             read.ended = Some(now);
@@ -208,8 +257,7 @@ impl Seen {
 
     /// True if the task has had this live point from InfluxDB.
     pub fn was_read(&self, series: SeriesKey, time: Time) -> bool {
-        let times = self.read.as_ref().and_then(|read| read.times.get(&series));
-        times.is_some_and(|(first, last)| (*first..=*last).contains(&time))
+        self.span(series).is_some_and(|span| (span.first..=span.last).contains(&time))
     }
 }
 

@@ -461,6 +461,11 @@ pub(crate) trait RunningNode: Send {
         false
     }
 
+    /// See [`crate::Task::judges_arrivals`].
+    fn judges_arrivals(&self) -> bool {
+        self.suspects_silence()
+    }
+
     /// True for a window that has not emitted a full period yet.
     fn is_filling(&self) -> bool {
         false

@@ -431,6 +431,13 @@ impl Task {
         nodes.any(|node| node.suspects_silence() && node.wakes_at().is_some_and(|due| due <= time))
     }
 
+    /// Like [`Task::suspects_silence`], but true for every count of `stats`: its total does not
+    /// show that a single group is missing.
+    pub fn judges_arrivals(&self, time: Time) -> bool {
+        let mut nodes = self.graph.slots.iter().map(|slot| &slot.node);
+        nodes.any(|node| node.judges_arrivals() && node.wakes_at().is_some_and(|due| due <= time))
+    }
+
     /// The wall-clock time at which the next held points go on, if there are any.
     pub fn next_release(&self) -> Option<Time> {
         self.graph.slots.iter().filter_map(Slot::next_release).map(|(due, _)| due).min()

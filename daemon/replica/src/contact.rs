@@ -334,6 +334,12 @@ impl Contact {
         self.cut_off.is_some()
     }
 
+    /// True if this member should leave writes to the others: it is cut off from at least two,
+    /// which may still reach each other, and its own lack of CPU is not the reason.
+    pub fn is_outnumbered(&self) -> bool {
+        self.is_cut_off() && self.peers.len() >= 2 && !self.is_slow()
+    }
+
     /// True if this member is cut off, and has not reached a receiver since. Deliveries then need
     /// new connections, because an open one would work unchecked when the network returns.
     pub fn may_be_offline(&self) -> bool {

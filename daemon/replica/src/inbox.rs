@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use model::Point;
 
-use crate::{Instant, Logged, WriteLog};
+use crate::{Instant, Logged, Polled, WriteLog};
 
 /// The part of a write that a task reads.
 #[derive(Clone, Debug)]
@@ -35,6 +35,13 @@ struct Queued {
     points: Points,
 }
 
+impl Queued {
+    /// Polled points come first, because the pushed ones and the timers may be waiting for them.
+    fn rank(&self) -> (bool, Instant) {
+        (self.points.write.polled.is_none(), self.first_seen)
+    }
+}
+
 #[derive(Default)]
 pub(crate) struct Inbox {
     queue: VecDeque<Queued>,
@@ -60,7 +67,8 @@ impl Inbox {
         let write = points.write;
         assert!(self.last_write == 0 || write.number > self.last_write, "a write came twice");
         self.last_write = write.number;
-        self.is_local = Some(!write.is_shared() && self.is_local != Some(false));
+        let is_local = !write.is_shared() && write.polled.is_none();
+        self.is_local = Some(is_local && self.is_local != Some(false));
         // Most tasks never have more than one write waiting.
         if self.queue.capacity() == 0 {
             self.queue.reserve_exact(1);
@@ -78,7 +86,7 @@ impl Inbox {
         for mut place in self.sorted..self.queue.len() {
             let Queued { first_seen, points } = &mut self.queue[place];
             *first_seen = log.known.first_seen(points.write).min(*first_seen);
-            while place > fixed && self.queue[place].first_seen < self.queue[place - 1].first_seen {
+            while place > fixed && self.queue[place].rank() < self.queue[place - 1].rank() {
                 self.queue.swap(place, place - 1);
                 place -= 1;
             }
@@ -147,12 +155,16 @@ impl Inbox {
         self.queue.front().map_or(&[], |Queued { points: first, .. }| &first.points[self.done..])
     }
 
-    /// All points that are not done.
-    pub(crate) fn points(&self) -> impl Iterator<Item = &Arc<Point>> {
-        self.queue
-            .iter()
-            .flat_map(|Queued { points: write, .. }| write.points.iter())
-            .skip(self.done)
+    /// All points that are not done, except for polled ones.
+    pub(crate) fn live_points(&self) -> impl Iterator<Item = &Arc<Point>> {
+        let later = self.queue.iter().skip(1).map(|queued| &*queued.points.points);
+        let rests = self.writes().zip(std::iter::once(self.rest()).chain(later));
+        rests.filter(|(write, _)| write.polled.is_none()).flat_map(|(_, points)| points)
+    }
+
+    /// The kind of the first write, if it was polled.
+    pub(crate) fn first_polled(&self) -> Option<Polled> {
+        self.first()?.polled
     }
 
     /// Marks this many points of the first write as done.

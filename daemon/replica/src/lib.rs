@@ -31,4 +31,4 @@ pub use replica::{Output, Replica, StateOffer, Stop};
 pub use state::{State, StoredSnapshot, TaskSpec};
 pub use state_search::{Ask, Response};
 pub use timing::{COMPARE_INTERVAL, MAX_WAIT, RETENTION};
-pub use write_log::{Dbrp, Logged, Probe, WriteLog, fingerprint};
+pub use write_log::{Dbrp, Logged, PollReport, Polled, Probe, WriteLog, fingerprint};

@@ -4,6 +4,7 @@ mod catching_up;
 mod falling_behind;
 mod levels;
 mod phase;
+mod polled_points;
 mod serve_state;
 mod step;
 
@@ -25,7 +26,7 @@ use crate::lag::{Cause, Lag};
 use crate::state::{State, TaskSpec};
 use crate::state_search::{Ask, Response, Search};
 use crate::timing::{HELD_UP, NO_ANSWER};
-use crate::write_log::Trust;
+use crate::write_log::{PollProgress, Trust};
 use crate::{Instant, WriteLog};
 
 /// How a task stops.
@@ -54,6 +55,8 @@ pub enum Output {
     Read(Read),
     /// Call [`WriteLog::request_probe`] with the databases of the task.
     Probe,
+    /// Call [`WriteLog::start_polling`] for the databases of the task.
+    StartPolling,
     /// The task goes on without these points.
     Gap(Gap),
     FellBehind(Cause),
@@ -79,6 +82,8 @@ pub struct Replica {
     /// Only points, timeouts and responses from before this time may be handled.
     cleared_until: Instant,
     trust: Trust,
+    /// Set while a database of the task is polled.
+    polls: Option<PollProgress>,
     /// The [`Trust::deadman`] for which the task has last asked for a probe.
     probe_requested: Instant,
     /// The end of an outage of InfluxDB that the state does not account for yet. It is
@@ -107,7 +112,8 @@ impl Replica {
         let mut replica = Self::new(spec, state, Phase::Loading, now);
         replica.transition(Event::Loaded(now));
         // The member does not know of the task yet, so it needs no report of its progress.
-        replica.outputs = VecDeque::new();
+        replica.outputs.retain(|output| matches!(output, Output::StartPolling));
+        replica.outputs.shrink_to_fit();
         replica
     }
 
@@ -141,6 +147,7 @@ impl Replica {
             settled: Instant::from(now),
             cleared_until: Instant::START,
             trust: Trust::FULL,
+            polls: None,
             probe_requested: Instant::START,
             outage_until: None,
             blind: None,
@@ -223,7 +230,7 @@ impl Replica {
 
     /// Returns `None` while it has no state, or still lacks its history.
     pub fn snapshot(&self, now: Time) -> Option<Snapshot> {
-        let is_current = self.inbox.is_empty() && !self.is_quiet();
+        let is_current = self.inbox.is_empty() && !self.is_quiet() && self.polls.is_none();
         let taken = if is_current { now } else { self.clock.wall.min(now) };
         self.has_state().then(|| self.state.snapshot(taken)).flatten()
     }

@@ -8,6 +8,7 @@ mod gaps_of_all_members;
 mod outage;
 mod overdue_writes;
 mod own;
+mod polling;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -23,6 +24,9 @@ use self::overdue_writes::KnownWrites;
 pub(crate) use self::overdue_writes::Overdue;
 pub use self::own::Logged;
 use self::own::OwnWrites;
+pub(crate) use self::polling::PollProgress;
+use self::polling::Polling;
+pub use self::polling::{PollReport, Polled};
 use crate::timing::{GRACE, MAX_WAIT, NO_ANSWER, RETENTION};
 use crate::{Contact, Instant};
 
@@ -56,16 +60,19 @@ struct Database {
     uncompared: u64,
     /// The number of shared writes that came here while the member was last cut off.
     while_cut_off: u64,
-    /// When the last write came here.
+    /// When the last write came here, other than by polling.
     last_write: Option<Instant>,
     /// `None` unless InfluxDB has the writes that tasks get, and gaps are filled.
     watch: Option<Watch>,
+    /// Takes the place of `watch` while the database is polled.
+    polling: Option<Polling>,
 }
 
 impl Database {
     /// True if InfluxDB has the writes that come in this way.
     fn stores(&self, kind: WriteKind) -> bool {
         kind == WriteKind::Subscription
+            || (kind == WriteKind::Cluster && self.polling.is_some())
             || self.watch.as_ref().is_some_and(|watch| watch.way == kind)
     }
 }
@@ -275,7 +282,11 @@ impl WriteLog {
             ways.iter().map(|(dbrp, way)| (self.index_of(dbrp), *way)).collect();
         let has_contact = self.contact.has_peers() && !self.contact.is_cut_off();
         let mut due = Vec::new();
-        for (index, Database { dbrp, watch, .. }) in self.databases.iter_mut().enumerate() {
+        for (index, Database { dbrp, watch, polling, .. }) in self.databases.iter_mut().enumerate()
+        {
+            if polling.is_some() {
+                continue;
+            }
             let way = ways.get(&index).copied();
             if way != watch.as_ref().map(|watch| watch.way) {
                 *watch = way.map(|way| Watch::new(now, way));
@@ -332,6 +343,7 @@ impl WriteLog {
     /// True if a write to any of these databases has come here since this time.
     pub fn has_write_since(&self, dbrps: &[Dbrp], since: Instant) -> bool {
         self.databases(dbrps).any(|database| database.last_write >= Some(since))
+            || self.pollings(dbrps).any(|polling| polling.last_points >= Some(since))
     }
 
     /// True from the probe that finds a gap, or no InfluxDB, until the next write.
@@ -379,7 +391,8 @@ impl WriteLog {
 
     /// When the last outage of these databases ended, or [`Instant::NEVER`] while one lasts.
     pub(crate) fn outage_until(&self, dbrps: &[Dbrp]) -> Option<Instant> {
-        self.watches(dbrps).filter_map(|watch| watch.outage.until).max()
+        let of_polled = self.pollings(dbrps).filter_map(|polling| polling.outage.until);
+        self.watches(dbrps).filter_map(|watch| watch.outage.until).chain(of_polled).max()
     }
 
     pub(crate) fn trust(&self, dbrps: &[Dbrp]) -> Trust {

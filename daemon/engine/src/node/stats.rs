@@ -218,6 +218,10 @@ impl RunningNode for StatsNode {
         self.next.is_some() && self.counted_before.is_none_or(|before| self.counted < before)
     }
 
+    fn judges_arrivals(&self) -> bool {
+        self.next.is_some()
+    }
+
     fn clock_stepped(&mut self, step: ClockStep) {
         let Stats { interval, align } = self.definition;
         // Rounds up, because a count over a short time looks like silence. Only a tenth may be cut

@@ -103,7 +103,7 @@ impl Replica {
         if let Phase::CatchingUp(phase) = &mut self.phase
             && let Some(stage) = &mut phase.stage
         {
-            stage.handle_slice(slice, &self.state, self.inbox.points());
+            stage.handle_slice(slice, &self.state, self.inbox.live_points());
         }
     }
 

@@ -25,6 +25,7 @@ impl Replica {
         }
         self.cleared_until = Instant::NEVER;
         self.trust = if self.fills_gaps() { log.trust(self.dbrps()) } else { Trust::FULL };
+        self.check_polls(now, log);
         self.outage_until = log.outage_until(self.dbrps()).filter(|until| *until > self.settled);
         self.blind = self.blind_time(log);
         self.inbox.sort(log);
@@ -67,6 +68,11 @@ impl Replica {
     /// the number of the last write that has certainly been passed on.
     pub fn wait_for_writes_after(&mut self, number: u64, log: &WriteLog) {
         for (write, _) in log.own.after(number.max(self.inbox.last_write)) {
+            if write.polled.is_some()
+                && let Some(polls) = &mut self.polls
+            {
+                polls.until = None;
+            }
             if write.kind != WriteKind::Gap {
                 self.cleared_until = self.cleared_until.min(log.known.first_seen(*write));
             }

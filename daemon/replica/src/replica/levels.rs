@@ -19,6 +19,7 @@ impl Replica {
 
     fn agreement(&self) -> Agreement {
         let has_own_pace = self.spec.is_batch()
+            || self.polls.is_some()
             || !self.spec.settings.align_windows
             || self.task().delay().0 > 0
             || self.task().is_waiting()

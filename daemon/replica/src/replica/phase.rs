@@ -138,6 +138,7 @@ impl Replica {
 
     pub(super) fn run_from(&mut self, settled: Instant) -> Phase {
         self.settled = settled;
+        self.resume_polling();
         Phase::Running
     }
 

@@ -12,13 +12,14 @@ use model::{Point, Time};
 use super::{Output, Phase, Replica, Stop};
 use crate::contact::Stall;
 use crate::timing::COMPARE_INTERVAL;
+use crate::write_log::PollProgress;
 use crate::{Gap, Instant};
 
 /// The next timer of a task, by the wall clock and by the monotonic one.
 #[derive(Clone, Copy)]
-struct Timer {
-    due: Time,
-    at: Instant,
+pub(super) struct Timer {
+    pub(super) due: Time,
+    pub(super) at: Instant,
 }
 
 impl Replica {
@@ -52,7 +53,7 @@ impl Replica {
     fn handle_next_input(&mut self, now: Now, limit: usize, world: &dyn World) -> bool {
         self.answer(world)
             || self.time_out(now, world)
-            || (self.state.task.wants_points() && self.take_points(limit, world))
+            || (self.state.task.wants_points() && self.take_points(now, limit, world))
     }
 
     /// Moves the clock up to the next input, or as far as it is known that there is none.
@@ -66,7 +67,12 @@ impl Replica {
         let timer =
             self.next_timer(now).filter(|timer| self.inbox.is_empty() || self.is_trusted(*timer));
         let inputs = self.inbox.first_time().into_iter().chain(timer.map(|timer| timer.at));
-        let next = inputs.fold(self.cleared_until, Instant::min);
+        let polled_until = self.polls.map(PollProgress::clock_limit);
+        let next = inputs.chain(polled_until).fold(self.cleared_until, Instant::min);
+        let stands_at_poll = self.polls.is_some() && next <= self.clock.into();
+        if stands_at_poll || self.inbox.first_polled().is_some() {
+            return;
+        }
         if let Some(blind) = self.blind.take_if(|blind| blind.times.start < next) {
             self.move_clock(blind.times.start, now);
             if blind.times.end < self.cleared_until {
@@ -126,7 +132,7 @@ impl Replica {
         true
     }
 
-    fn next_timer(&self, now: Now) -> Option<Timer> {
+    pub(super) fn next_timer(&self, now: Now) -> Option<Timer> {
         // A task that is stopping may have dropped its points.
         let is_running = matches!(self.phase, Phase::Running);
         let due = self.state.task.poll_timeout().filter(|_| is_running)?;
@@ -136,6 +142,8 @@ impl Replica {
     /// True if the writes before a timer are done. Otherwise a `deadman` would not count them.
     fn is_next(&self, timer: Timer) -> bool {
         !self.inbox.has_begun()
+            && self.inbox.first_polled().is_none()
+            && !self.awaits_poll(timer)
             && timer.at < self.cleared_until
             && self.inbox.first_time().is_none_or(|time| timer.at <= time)
     }
@@ -156,9 +164,13 @@ impl Replica {
             }
             return false;
         }
-        self.wait_for_writers(now);
-        self.state.task.handle_timeouts_until(timer.due, timer.due.max(self.clock.wall), world);
+        self.fire_timer(timer.due, now, world);
         true
+    }
+
+    pub(super) fn fire_timer(&mut self, due: Time, now: Now, world: &dyn World) {
+        self.wait_for_writers(now);
+        self.state.task.handle_timeouts_until(due, due.max(self.clock.wall), world);
     }
 
     /// Gives writers the whole lateness to return after an outage of InfluxDB. Otherwise a sum over
@@ -169,18 +181,19 @@ impl Replica {
         self.state.task.hold_until(end.with_wall(now).wall.plus(lateness));
     }
 
-    /// A task that waits for a write, a comparison or a probe looks again at short intervals.
+    /// A task that waits for a write, a comparison, a probe or a poll looks again at short
+    /// intervals.
     pub(super) fn next_timeout(&self, now: Now) -> Option<Instant> {
         let again = || Instant::from(now).next_multiple(COMPARE_INTERVAL);
         let timer = self.next_timer(now).map(|timer| {
             let waits = timer.due <= now.wall && !(self.is_next(timer) && self.is_trusted(timer));
             if waits { again() } else { timer.at }
         });
-        let is_waiting = self.cleared_until <= now.into();
+        let is_waiting = self.cleared_until <= now.into() || self.push_awaits_poll(now);
         timer.into_iter().chain(is_waiting.then(again)).min()
     }
 
-    fn take_points(&mut self, limit: usize, world: &dyn World) -> bool {
+    fn take_points(&mut self, now: Now, limit: usize, world: &dyn World) -> bool {
         let is_restarting = matches!(self.phase, Phase::Stopping(Stop::Restart));
         let is_clear = self.inbox.first_time().is_some_and(|time| time < self.cleared_until);
         let Some(write) = self.inbox.first().filter(|_| is_clear) else {
@@ -189,6 +202,14 @@ impl Replica {
         if limit == 0 || is_restarting {
             return false;
         }
+        if let Some(polled) = write.polled {
+            self.take_polled(polled, now, limit, world);
+            return true;
+        }
+        if self.push_awaits_poll(now) {
+            return false;
+        }
+
         let now = self.clock;
         let rest = self.inbox.rest();
         let task = &mut self.state.task;
@@ -197,10 +218,11 @@ impl Replica {
             task.begin_write();
         }
         task.seen.is_fed_directly = !write.is_stored;
-        let done = if self.spec.catch_up.0 == 0 || !write.is_shared() {
-            task.continue_write(now.wall, points, world)
-        } else {
+        let may_be_read = self.polls.is_some() || (self.spec.catch_up.0 > 0 && write.is_shared());
+        let done = if may_be_read {
             handle_unread(task, now.wall, points, world)
+        } else {
+            task.continue_write(now.wall, points, world)
         };
         self.inbox.advance(done);
         true

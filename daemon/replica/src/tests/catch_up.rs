@@ -1,6 +1,8 @@
 //! A single member whose InfluxDB has all points. Whatever happens to it, it must send what an
 //! undisturbed one sends.
 
+mod polling;
+
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -125,27 +127,34 @@ impl Lab {
         late.map(|second| line("late", second)).chain([line("a", self.second)]).collect()
     }
 
+    /// Stores the write of this second, and returns its points.
+    fn store(&mut self) -> Arc<[Arc<Point>]> {
+        let body = self.write();
+        let dbrp = dbrp();
+        let interner = &mut Interner::new();
+        let points = line_protocol::parse(
+            body.as_bytes(),
+            Time(0),
+            Precision::Nanos,
+            interner,
+            &dbrp.0,
+            &dbrp.1,
+        );
+        let points: Arc<[_]> = points.expect("valid").into();
+        self.stored.extend(points.iter().cloned());
+        points
+    }
+
     fn run_until(&mut self, end: u64) {
         while self.second < end {
             self.second += 1;
-            let body = self.write();
+            let points = self.store();
             let dbrp = dbrp();
-            let interner = &mut Interner::new();
-            let points = line_protocol::parse(
-                body.as_bytes(),
-                Time(0),
-                Precision::Nanos,
-                interner,
-                &dbrp.0,
-                &dbrp.1,
-            );
-            let points: Arc<[_]> = points.expect("valid").into();
-            self.stored.extend(points.iter().cloned());
             let now = at(Instant::from(self.now()) + Duration::from_millis(100));
             if let Some(replica) =
                 self.replica.as_mut().filter(|_| matches!(self.fault, None | Some(Fault::Overflow)))
             {
-                let print = fingerprint(&dbrp, 0, body.as_bytes());
+                let print = fingerprint(&dbrp, self.second, &[]);
                 let write = self.log.add(Instant::from(now), &dbrp, self.way, print);
                 match self.fault {
                     Some(_) => replica.handle_dropped(now.into(), &self.log),
@@ -191,6 +200,7 @@ impl Lab {
                     Output::Ask(_) => replica.handle_response(now, Response::Nobody, &self.log),
                     Output::Read(_) if !self.is_slow => replica.handle_slice(self.read()),
                     Output::Probe => self.log.request_probe(&[dbrp()]),
+                    Output::StartPolling => self.log.start_polling(&dbrp()),
                     Output::Gap(gap) => self.gaps.push(gap),
                     _ => {}
                 }

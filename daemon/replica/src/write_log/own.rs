@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 use rpc::{LogPage, LogPosition, LoggedWrite, WriteKind};
 use rustc_hash::FxHashMap;
 
-use super::Dbrp;
+use super::{Dbrp, Polled};
 use crate::Instant;
 use crate::timing::RETENTION;
 
@@ -18,6 +18,8 @@ pub struct Logged {
     pub(crate) kind: WriteKind,
     /// InfluxDB has its points, too.
     pub(crate) is_stored: bool,
+    /// Set if this member has read its points from InfluxDB.
+    pub polled: Option<Polled>,
 }
 
 impl Logged {
@@ -48,8 +50,34 @@ impl OwnWrites {
         fingerprint: u64,
         is_stored: bool,
     ) -> Logged {
+        self.push(
+            database,
+            Logged { fingerprint, arrived: now, kind, is_stored, ..Logged::default() },
+        )
+    }
+
+    pub(super) fn add_polled(
+        &mut self,
+        now: Instant,
+        database: usize,
+        fingerprint: u64,
+        polled: Polled,
+    ) -> Logged {
+        let write = Logged {
+            fingerprint,
+            arrived: now,
+            kind: WriteKind::Local,
+            is_stored: true,
+            polled: Some(polled),
+            ..Logged::default()
+        };
+        self.push(database, write)
+    }
+
+    /// Gives a write the next number.
+    fn push(&mut self, database: usize, mut write: Logged) -> Logged {
         self.last.number += 1;
-        let write = Logged { number: self.last.number, fingerprint, arrived: now, kind, is_stored };
+        write.number = self.last.number;
         self.recent.push_back((write, database));
         write
     }

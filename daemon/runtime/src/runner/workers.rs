@@ -554,6 +554,11 @@ impl RunningTask {
             Output::Load => self.need(Need::Load),
             Output::Read(read) => self.need(Need::Read(read)),
             Output::Probe => host.log().write().request_probe(&self.replica.spec().settings.dbrps),
+            Output::StartPolling => {
+                for dbrp in self.replica.spec().settings.dbrps.iter() {
+                    host.log().write().start_polling(dbrp);
+                }
+            }
             Output::Gap(gap) => {
                 let from = gap.from;
                 let until = gap.until;

@@ -345,6 +345,7 @@ impl World {
                 self.later(n, Duration::ZERO, Job::Supply(task.clone(), start, Supply::Load));
             }
             Output::Read(read) => self.request_slice(n, task, read),
+            Output::StartPolling => unreachable!("simulated members do not poll"),
             Output::Probe => {
                 self.nodes[n].runner.log.request_probe(std::slice::from_ref(&rules::DBRP));
             }

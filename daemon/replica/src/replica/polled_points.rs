@@ -1,0 +1,126 @@
+//! Gives a task the points of a poll as if they had come one by one.
+//!
+//! The task's clock stands at the last poll. The next one moves it on through the times of its
+//! points, with the timers in between, so that no `deadman` takes the interval of polls for silence.
+//! Polls overlap with each other and with pushes, and the task skips the points that it has had.
+
+use std::sync::Arc;
+
+use engine::{SeriesKey, World};
+use member::Now;
+use model::{Duration, Point, Time};
+
+use super::step::Timer;
+use super::{Output, Phase, Replica};
+use crate::timing::MAX_WAIT;
+use crate::write_log::PollProgress;
+use crate::{Instant, Polled, WriteLog};
+
+/// Points whose times are this close to each other are handled in one step.
+const SAME_MOMENT: Duration = Duration(500_000_000);
+
+impl Replica {
+    /// Prepares a task to go on with a state that polls have fed, here or on another member.
+    pub(super) fn resume_polling(&mut self) {
+        if !self.state.task.seen.needs_polling || self.spec.catch_up.0 == 0 {
+            return;
+        }
+        self.outputs.push_back(Output::StartPolling);
+
+        // The state stood at its last poll, so its timers since then have yet to fire.
+        if let Some(due) = self.state.task.poll_timeout()
+            && due < self.clock.wall
+            && self.clock.wall.since(due).to_std() < MAX_WAIT
+        {
+            self.set_clock(due, self.clock);
+        }
+    }
+
+    /// Updates [`Replica::polls`].
+    pub(super) fn check_polls(&mut self, now: Instant, log: &WriteLog) {
+        if self.spec.is_batch() {
+            return;
+        }
+        let is_requested = self.outputs.iter().any(|output| matches!(output, Output::StartPolling));
+        self.polls = if is_requested {
+            Some(PollProgress::AWAITED)
+        } else {
+            log.poll_progress(now, self.dbrps())
+        };
+
+        if matches!(self.phase, Phase::Running) {
+            let seen = &mut self.state.task.seen;
+            seen.needs_polling = self.polls.is_some_and(|polls| polls.is_needed);
+            if self.polls.is_some() {
+                seen.end_read(self.clock.wall);
+            }
+        }
+    }
+
+    /// True if the next poll may bring points that belong before this timer. While points are
+    /// pushed as well, only the timers that could report a silence hold those up.
+    pub(super) fn awaits_poll(&self, Timer { due, at }: Timer) -> bool {
+        self.polls.is_some_and(|polls| {
+            polls.clock_limit() <= at
+                || (polls.until <= Some(at) && self.state.task.judges_arrivals(due))
+        })
+    }
+
+    /// True if the first write, which was pushed, has to wait for a poll.
+    pub(super) fn push_awaits_poll(&self, now: Now) -> bool {
+        let Some(polls) = self.polls else { return false };
+        if self.inbox.has_begun() || !matches!(self.phase, Phase::Running) {
+            return false;
+        }
+        let is_in_the_way =
+            |timer: Timer| Some(timer.at) <= self.inbox.first_time() && self.awaits_poll(timer);
+        polls.until.is_none() || self.next_timer(now).is_some_and(is_in_the_way)
+    }
+
+    /// Handles the next points of a polled write, or the timer before them.
+    pub(super) fn take_polled(
+        &mut self,
+        polled: Polled,
+        now: Now,
+        limit: usize,
+        world: &dyn World,
+    ) {
+        let mut end = Time(i64::MAX);
+        if polled == Polled::Current
+            && let Some(first) = self.inbox.rest().first()
+        {
+            // A late point arrives with the previous poll, where the clock stands.
+            let arrival = first.time.min(now.wall);
+            let due = self.next_timer(now).map_or(end, |timer| timer.due);
+            self.set_clock(arrival.min(due).max(self.clock.wall), now);
+            if due <= arrival {
+                self.fire_timer(due, now, world);
+                return;
+            }
+            end = due.min(self.clock.wall.plus(SAME_MOMENT));
+        }
+
+        let rest = self.inbox.rest();
+        // A point is in the future if the member's clock has just been set back.
+        let count = rest.partition_point(|point| point.time.min(now.wall) < end).min(limit);
+        let task = &mut self.state.task;
+        let is_new = |point: &Arc<Point>| {
+            task.seen.lacks(SeriesKey::of(point), point.time).unwrap_or(polled == Polled::Current)
+        };
+        let places: Vec<_> = (0..count).filter(|place| is_new(&rest[*place])).collect();
+        let new: Vec<_> = places.iter().map(|place| rest[*place].clone()).collect();
+
+        let clock = self.clock.wall;
+        let done = if new.is_empty() { 0 } else { task.handle_points(clock, &new, world) };
+        for point in &new[..done] {
+            task.seen.add_polled(SeriesKey::of(point), point.time, clock);
+        }
+        task.seen.is_fed_directly = false;
+        self.inbox.advance(places.get(done).copied().unwrap_or(count));
+    }
+
+    /// Sets the clock by the wall clock, which also reaches back to before the process started.
+    fn set_clock(&mut self, wall: Time, now: Now) {
+        self.clock = Now { wall, ..Instant::of_wall(wall, now).with_wall(now) };
+    }
+}

@@ -1,0 +1,135 @@
+//! What tasks must know about a database that the member polls: how far the polls have come.
+//!
+//! Each member polls for itself, so polled points are logged as writes that no other member expects.
+//! A polled database has no gaps, because each poll goes on where the last one ended.
+
+use rpc::WriteKind;
+
+use super::outage::Outage;
+use super::{Dbrp, Logged, Probe, WriteLog};
+use crate::Instant;
+use crate::timing::{MAX_WAIT, RETENTION};
+
+/// The kind of points in a polled write. Both kinds may include points that a task has had.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Polled {
+    /// The points were stored before polling began. They only continue the series that a task
+    /// knows, so that a new task sends nothing about the past.
+    Earlier,
+    Current,
+}
+
+/// The outcome of a poll.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct PollReport {
+    /// When the poll began. Unless it has failed, all points that were stored by then are logged.
+    pub began: Instant,
+    pub has_failed: bool,
+    /// False if all points seem to be pushed as well.
+    pub is_needed: bool,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Polling {
+    last_poll: Option<PollReport>,
+    /// When a poll last brought points.
+    pub(super) last_points: Option<Instant>,
+    pub(super) outage: Outage,
+}
+
+/// How far the databases of a task have been polled.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct PollProgress {
+    /// The start of the last poll. `None` while the task must wait for a poll with all its inputs.
+    pub(crate) until: Option<Instant>,
+    /// True if other points are pushed to the task, which should not wait for polls.
+    pub(crate) has_pushes: bool,
+    /// See [`PollReport::is_needed`].
+    pub(crate) is_needed: bool,
+}
+
+impl PollProgress {
+    pub(crate) const AWAITED: Self = Self { until: None, has_pushes: false, is_needed: true };
+
+    /// The time up to which the clock of the task may run.
+    pub(crate) fn clock_limit(self) -> Instant {
+        match self.until {
+            None => Instant::START,
+            Some(until) if self.has_pushes => until + MAX_WAIT,
+            Some(until) => until,
+        }
+    }
+}
+
+impl WriteLog {
+    /// Marks a database as polled. Its tasks then wait for [`WriteLog::end_poll`], so the driver
+    /// must either poll it or call [`WriteLog::stop_polling`].
+    pub fn start_polling(&mut self, dbrp: &Dbrp) {
+        let index = self.index_of(dbrp);
+        let database = &mut self.databases[index];
+        let outage = database.watch.take().map(|watch| watch.outage).unwrap_or_default();
+        database.polling.get_or_insert(Polling { outage, ..Polling::default() });
+        // All members read the same points, so one that was cut off can copy from the others.
+        database.is_shared = true;
+    }
+
+    /// Starts polling the databases whose writes other members would have forwarded.
+    pub fn poll_forwarded(&mut self) {
+        let forwarded = self.databases.iter().filter(|database| {
+            database.watch.as_ref().is_some_and(|watch| watch.way == WriteKind::Cluster)
+        });
+        let dbrps: Vec<_> = forwarded.map(|database| database.dbrp.clone()).collect();
+        for dbrp in &dbrps {
+            self.start_polling(dbrp);
+        }
+    }
+
+    pub fn stop_polling(&mut self, dbrp: &Dbrp) {
+        let index = self.index_of(dbrp);
+        self.databases[index].polling = None;
+    }
+
+    /// The databases that are polled.
+    pub fn polled(&self) -> impl Iterator<Item = &Dbrp> {
+        let polled = self.databases.iter().filter(|database| database.polling.is_some());
+        polled.map(|database| &database.dbrp)
+    }
+
+    /// Logs a part of a poll. Its points, and the parts of one kind, must be in order of time.
+    pub fn add_polled(&mut self, now: Instant, dbrp: &Dbrp, polled: Polled) -> Logged {
+        self.expire(now);
+        let index = self.index_of(dbrp);
+        if let Some(polling) = &mut self.databases[index].polling {
+            polling.last_points = Some(now);
+        }
+        // No other member has this write, so any unique fingerprint will do.
+        let fingerprint = super::fingerprint(dbrp, self.last().log ^ self.last().number, &[]);
+        self.own.add_polled(now, index, fingerprint, polled)
+    }
+
+    /// Lets the clocks of tasks run up to the start of a poll. They also pass one that has failed,
+    /// so the driver must report that time as an outage to each `deadman`.
+    pub fn end_poll(&mut self, now: Instant, dbrp: &Dbrp, report: PollReport) {
+        let index = self.index_of(dbrp);
+        let Some(polling) = &mut self.databases[index].polling else { return };
+        polling.last_poll = Some(report);
+        let probe = if report.has_failed { Probe::Unreachable } else { Probe::Nothing };
+        polling.outage.handle_probe(now, probe);
+    }
+
+    /// Returns `None` unless one of these databases is polled.
+    pub(crate) fn poll_progress(&self, now: Instant, dbrps: &[Dbrp]) -> Option<PollProgress> {
+        let reports = || self.pollings(dbrps).map(|polling| polling.last_poll);
+        let until = reports().map(|report| Some(report?.began)).min()?;
+        let last_push = self.databases(dbrps).filter_map(|database| database.last_write).max();
+        Some(PollProgress {
+            until,
+            has_pushes: last_push.is_some_and(|at| now < at + RETENTION),
+            is_needed: reports().any(|report| report.is_none_or(|report| report.is_needed)),
+        })
+    }
+
+    pub(super) fn pollings<'a>(&'a self, dbrps: &'a [Dbrp]) -> impl Iterator<Item = &'a Polling> {
+        self.databases(dbrps).filter_map(|database| database.polling.as_ref())
+    }
+}
