@@ -120,9 +120,16 @@ async fn admit<'a>(
 }
 
 impl Port {
-    /// Handles a call. The member always checks the caller first, even if the daemon does the
-    /// actual work.
+    /// Handles a call. The member checks the caller first, even if the daemon does the actual work.
+    /// Only the writes of known peers bypass it, because there are so many.
     async fn handle(&self, caller: &Caller, header: Header, request: Request) -> rpc::Answer {
+        let request = match request {
+            Request::Write(write) if self.app.member.is_from_peer(&header) => {
+                return self.take_write(write).await;
+            }
+            other => other,
+        };
+
         let path = request.call().path();
         let for_daemon = matches!(
             request.call(),
@@ -136,12 +143,7 @@ impl Port {
         }
         let reply = answer?;
         match for_daemon {
-            Some(Request::Write(write)) => {
-                let taken =
-                    write_body::take(&self.app.bodies, &self.app.ingest, WriteKind::Cluster, write)
-                        .await;
-                taken.map(|_| reply).map_err(|error| Refusal::NotNow(error.to_string().into()))
-            }
+            Some(Request::Write(write)) => self.take_write(write).await,
             Some(Request::AddMe(address)) => self.add(header.from, address).await.map(|()| reply),
             Some(Request::Ask(question)) => self.answer_question(header.from, question).await,
             Some(Request::State(request)) => {
@@ -153,6 +155,14 @@ impl Port {
                 Ok(Reply::Log(rpc::LogPage { influxdb_up_for, ..page }))
             }
             _ => Ok(reply),
+        }
+    }
+
+    async fn take_write(&self, write: rpc::Write) -> rpc::Answer {
+        match write_body::take(&self.app.bodies, &self.app.ingest, WriteKind::Cluster, write).await
+        {
+            Ok(_) => Ok(Reply::Ok),
+            Err(error) => Err(Refusal::NotNow(error.to_string().into())),
         }
     }
 

@@ -47,6 +47,9 @@ pub struct Task {
     /// With `?memory=true`: the estimated bytes that the state of a running task takes.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub memory: Option<usize>,
+    /// With `?arrivals=true`: how the points of a running stream task reach its member.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub arrivals: Arrivals,
     /// `None` unless the task runs, and delays results or has dropped points.
     #[serde(rename = "event-time", skip_serializing_if = "Option::is_none")]
     pub event_time: Option<EventTime>,
@@ -65,6 +68,34 @@ pub struct PendingAlert {
     pub level: Level,
     /// When it fires at the earliest.
     pub due: String,
+}
+
+/// How the points of each `database.policy` arrive.
+pub type Arrivals = BTreeMap<String, Arrival>;
+
+/// The way in which the points of a database reach a member.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Arrival {
+    Subscription,
+    Pushed,
+    Polled,
+    PolledAndPushed,
+    #[serde(other)]
+    None,
+}
+
+impl Arrival {
+    /// A text for people, which follows the name of the database.
+    pub fn describe(self) -> &'static str {
+        match self {
+            Self::Subscription => "is sent by a subscription in InfluxDB",
+            Self::Pushed => "is pushed by its writers",
+            Self::Polled => "is polled from InfluxDB every 10s",
+            Self::PolledAndPushed => "is pushed, and also polled until all its series are pushed",
+            Self::None => "has not sent any yet",
+        }
+    }
 }
 
 /// What a running task takes on one member, and how well it keeps up.

@@ -377,6 +377,18 @@ impl Runner {
         self.handle(id)?.agents.lock().iter().find_map(|agent| agent.trouble())
     }
 
+    /// How the points of a running stream task reach this member.
+    pub fn arrivals(&self, id: &str) -> client::task::Arrivals {
+        let handle = self.handle(id);
+        let stream =
+            handle.iter().filter(|handle| handle.spec.plan.task_type() == tick::TaskType::Stream);
+        let dbrps = stream.flat_map(|handle| handle.spec.settings.dbrps.iter());
+        // The member makes its statistics itself.
+        let external = dbrps.filter(|dbrp| Some(*dbrp) != self.context.statistics.as_ref());
+        let sources = &self.context.reader.sources;
+        external.map(|dbrp @ (db, rp)| (format!("{db}.{rp}"), sources.arrival(dbrp))).collect()
+    }
+
     /// Returns the conditions on tags by which the index finds a running task.
     pub fn conditions(&self, id: &str) -> BTreeSet<String> {
         self.handle(id).map_or_else(BTreeSet::new, |handle| self.ingest.conditions(handle.key))

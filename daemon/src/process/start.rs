@@ -30,6 +30,7 @@ use runtime::cluster;
 use runtime::cluster::member_handle::Disk;
 use runtime::input::catch_up::gap_probe::Prober;
 use runtime::input::compare_writes::Comparison;
+use runtime::input::polling::Pollers;
 use runtime::input::subscriptions::{FirstPasses, warn_of_mode};
 use runtime::input::udp::UdpListener;
 use runtime::output::history_recorder::chronograf;
@@ -182,7 +183,8 @@ fn start_catch_up(app: &App) -> Vec<JoinHandle<()>> {
     }
     let reader = app.reader.clone();
     let prober = Prober { reader: reader.clone(), ingest: app.ingest.clone() };
-    vec![tokio::spawn(reader.run()), tokio::spawn(prober.run())]
+    let pollers = Pollers::new(reader.clone(), &app.config);
+    vec![tokio::spawn(reader.run()), tokio::spawn(prober.run(pollers))]
 }
 
 /// Creates the InfluxDB clients and starts syncing subscriptions.

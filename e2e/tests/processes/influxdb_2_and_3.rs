@@ -2,6 +2,7 @@
 
 mod influxdb;
 mod past_data;
+mod polling;
 mod version_3;
 mod writers;
 
@@ -54,16 +55,16 @@ fn points_that_a_replication_skips_are_read_if_no_others_come() {
 }
 
 #[test]
-fn the_recommended_set_up_for_influxdb_2_works_with_a_member_down() {
-    the_recommended_set_up_works(Version::Two);
+fn pushing_beside_influxdb_2_works_with_a_member_down() {
+    pushing_works(Version::Two);
 }
 
 #[test]
-fn the_recommended_set_up_for_influxdb_3_works_with_a_member_down() {
-    the_recommended_set_up_works(Version::Three);
+fn pushing_beside_influxdb_3_works_with_a_member_down() {
+    pushing_works(Version::Three);
 }
 
-fn the_recommended_set_up_works(version: Version) {
+fn pushing_works(version: Version) {
     let mut site = Site::start(version, 2, second_output);
     site.members[0].kill();
     site.telegraf.collect(A_IS_HOT);
@@ -99,9 +100,10 @@ fn stream_tasks_go_on_without_influxdb_and_batch_tasks_make_up_their_queries() {
 }
 
 #[test]
-fn a_wrong_token_and_a_database_that_sends_nothing_are_problems() {
+fn a_wrong_token_and_a_database_that_can_neither_send_nor_be_polled_are_problems() {
     let influxdb = NewerInfluxdb::start(Version::Two);
     let mut member = influxdb.member("wrong");
+    member.set("[task]", "catch-up", "'0s'");
     let clock = member.directory().join("clock").display().to_string();
     let faulty = member.set_faulty();
     faulty.set_variable("KAPACITOR_FAULT_CLOCK", &clock).run();

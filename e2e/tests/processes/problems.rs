@@ -40,6 +40,7 @@ const OUTAGE: [&str; 3] = ["influxdb", "waiting-points", "users"];
 const DOWNTIME: [&str; 1] = ["gap"];
 pub(crate) const HISTORY: [&str; 1] = ["no-history"];
 pub(crate) const NEVER_BEGUN: [&str; 1] = ["no-source"];
+pub(crate) const POLLING: [&str; 1] = ["polling"];
 pub(crate) const MEMORY: [&str; 1] = ["memory"];
 const ABSENCE: [&str; 2] = ["member-away", "task-missing"];
 const SOURCES: [&str; 1] = ["two-sources"];
@@ -116,6 +117,7 @@ fn these_tests_cause_every_kind() {
         &DOWNTIME,
         &HISTORY,
         &NEVER_BEGUN,
+        &POLLING,
         &MEMORY,
         &ABSENCE,
         &SOURCES,

@@ -296,9 +296,12 @@ async fn drop_named(
     if client.ping().await? != Version::One {
         return Ok(());
     }
-    for subscription in
-        list(&client).await?.iter().filter(|subscription| names.contains(&subscription.name))
-    {
+    let all = match list(&client).await {
+        // Members have the same login, so they poll.
+        Err(error) if error.needs_admin() => return Ok(()),
+        result => result?,
+    };
+    for subscription in all.iter().filter(|subscription| names.contains(&subscription.name)) {
         client.query("", &drop_statement(&subscription.source, &subscription.name)).await?;
         dropped.inc();
     }
@@ -327,6 +330,22 @@ mod tests {
     use axum::routing::get;
 
     use super::*;
+
+    #[tokio::test]
+    async fn a_login_that_is_no_admin_has_no_subscriptions_to_drop() {
+        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let urls = vec![format!("http://{}", listener.local_addr().unwrap())];
+        let refusal =
+            r#"{"error": "not authorized to execute statement, requires admin privilege"}"#;
+        let influxdb = Router::new()
+            .route("/ping", get(async || [("X-Influxdb-Version", "1.8.10")]))
+            .fallback(move || async move { (axum::http::StatusCode::FORBIDDEN, refusal) });
+        tokio::spawn(axum::serve(listener, influxdb).into_future());
+        let counter = IntCounter::new("dropped", "dropped").unwrap();
+        drop_named(Settings { urls, ..Settings::default() }, &BTreeSet::new(), &counter)
+            .await
+            .unwrap();
+    }
 
     #[tokio::test]
     async fn influxdb_2_and_3_are_not_asked_for_subscriptions() {

@@ -31,8 +31,11 @@ const MAX_PENDING: usize = 10;
 
 async fn task(call: Call) -> CommandResult {
     let [id] = call.exactly("Must specify one task ID")?;
-    let query = call.value("replay").map_or(("memory", "true"), |replay| ("replay-id", replay));
-    let task = call.client()?.get(&["tasks", id], &[query]).await?;
+    let query = match call.value("replay") {
+        Some(replay) => vec![("replay-id", replay)],
+        None => vec![("memory", "true"), ("arrivals", "true")],
+    };
+    let task = call.client()?.get(&["tasks", id], &query).await?;
     Ok(call.show(&task, || render_task(&task)))
 }
 
@@ -57,6 +60,10 @@ pub(super) fn render_task(task: &Task) -> String {
         .memory
         .map(|bytes| format!("Memory: {}\n", model::ByteSize(bytes)))
         .unwrap_or_default();
+    let arrivals = task.arrivals.iter();
+    let arrivals: String = arrivals
+        .map(|(dbrp, arrival)| format!("Points: {dbrp} {}\n", arrival.describe()))
+        .collect();
     let event_time = task.event_time.iter().flat_map(EventTime::describe);
     let event_time: String = event_time.map(|(label, text)| format!("{label}: {text}\n")).collect();
     let pending = render_pending(task);
@@ -75,7 +82,7 @@ pub(super) fn render_task(task: &Task) -> String {
     let vars = if task.vars.is_empty() { String::new() } else { format!("Vars:\n{vars}") };
     format!(
         "ID: {id}\nError: {error}\n{problem}Template: {template_id}\nType: {kind}\nStatus: {status}\n\
-         Executing: {executing}\n{members}{memory}{event_time}{pending}\
+         Executing: {executing}\n{members}{memory}{arrivals}{event_time}{pending}\
          Created: {created}\nModified: {modified}\n{author}LastEnabled: {enabled}\n\
          Databases Retention Policies: {dbrps}\n{index}TICKscript:\n{script}\n{vars}DOT:\n{dot}\n"
     )

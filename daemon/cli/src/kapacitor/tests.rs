@@ -43,7 +43,7 @@ fn member(request: &ReceivedRequest) -> (u16, &'static str, String) {
                 oven,
             );
         }
-        "GET tasks/oven" | "GET tasks/oven?memory=true" => oven,
+        "GET tasks/oven" | "GET tasks/oven?memory=true&arrivals=true" => oven,
         "GET templates/tm" | "PATCH templates/tm" | "POST templates" | "POST tasks" => {
             r#"{"id":"x"}"#.to_owned()
         }

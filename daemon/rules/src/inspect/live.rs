@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use client::task::{EventTime, Usage};
+use client::task::{Arrivals, EventTime, Usage};
 use host::system::clock;
 use member::{Callee, Member};
 use model::Str;
@@ -59,6 +59,7 @@ pub struct LiveFields {
     pub memory: Option<usize>,
     pub usage: Option<Usage>,
     pub event_time: Option<EventTime>,
+    pub arrivals: Arrivals,
 }
 
 /// Returns the fields of those tasks that are running. A task whose members do not respond is
@@ -130,7 +131,8 @@ async fn local_fields(
         let memory = sizes.get(&id).copied();
         let usage = usages.get(&id).copied();
         let stats = stats.as_ref().map(stats::stats);
-        (id, LiveFields { stats, index, memory, usage, ..fields })
+        let arrivals = tasks.runner.arrivals(&id);
+        (id, LiveFields { stats, index, memory, usage, arrivals, ..fields })
     };
     seen.into_iter().map(fields).collect()
 }

@@ -1,7 +1,7 @@
 //! Everything that the status page reads from a running task, as one serializable request and
 //! result.
 
-use client::task::{EventTime, Usage};
+use client::task::{Arrivals, EventTime, Usage};
 use client::vars;
 use engine::{JudgedValues, NodeOutline, Plan};
 use host::system::clock;
@@ -37,6 +37,7 @@ pub struct TaskInspection {
     /// `None` if the task is not running.
     pub usage: Option<Usage>,
     pub event_time: Option<EventTime>,
+    pub arrivals: Arrivals,
     /// The API addresses of the members that run it.
     pub members: Vec<Str>,
     /// True if other members run it, and none of them responded.
@@ -111,7 +112,7 @@ pub(super) async fn read_here(tasks: &Tasks, request: InspectionRequest) -> Task
     let error = error.or_else(|| tasks.problem(&id));
     let root = inspection.nodes.first().and_then(|root| root.activity.as_ref());
     let unmatched = root.filter(|root| root.received == 0).and_then(|_| unmatched(tasks, &id));
-    TaskInspection { error, usage, unmatched, ..inspection }
+    TaskInspection { error, usage, arrivals: tasks.runner.arrivals(&id), unmatched, ..inspection }
 }
 
 fn unmatched(tasks: &Tasks, id: &str) -> Option<Unmatched> {

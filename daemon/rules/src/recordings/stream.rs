@@ -4,10 +4,10 @@ use std::path::Path;
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, Sender};
 
-use engine::TaskKey;
+use engine::{Seen, SeriesKey, TaskKey};
 use host::system::clock;
 use model::{Duration, Time};
-use replica::Points;
+use replica::{Points, Polled};
 use runtime::input::ingest::Inbox;
 use runtime::input::task_queue::TaskQueue;
 
@@ -54,6 +54,7 @@ pub(super) fn record(
     let mut file = PointWriter::create(path)?;
     let deadline = (stop > clock::now()).then(|| stop.plus(grace));
     let mut flush_at = clock::elapsed() + FLUSH_INTERVAL;
+    let mut seen = Seen::default();
     let result = 'recording: loop {
         if clock::elapsed() >= flush_at {
             file.flush()?;
@@ -62,8 +63,8 @@ pub(super) fn record(
         if let missing @ 1.. = queue.dropped() {
             break Err(format!("{missing} points are missing: the disk was too slow").into());
         }
-        if let Ok(Points { points, bytes, .. }) = arrivals.recv_timeout(POLL) {
-            for point in points.iter() {
+        if let Ok(Points { write, points, bytes }) = arrivals.recv_timeout(POLL) {
+            for point in points.iter().filter(|point| is_new(point, write.polled, &mut seen)) {
                 if point.time > stop {
                     break 'recording Ok(());
                 }
@@ -81,6 +82,19 @@ pub(super) fn record(
     };
     file.finish()?;
     result
+}
+
+/// False for a point that both a poll and a writer have brought, or two polls.
+fn is_new(point: &model::Point, polled: Option<Polled>, seen: &mut Seen) -> bool {
+    let series = SeriesKey::of(point);
+    match polled {
+        Some(Polled::Current) if seen.lacks(series, point.time) != Some(false) => {
+            seen.add_polled(series, point.time, clock::now());
+        }
+        None if !seen.was_read(series, point.time) => seen.add(series, point.time, clock::now()),
+        _ => return false,
+    }
+    true
 }
 
 #[cfg(test)]

@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use futures::future::join_all;
 use gossip::LogRateLimit;
 use host::config::Config;
 use host::system::clock;
@@ -12,7 +13,6 @@ use model::MemberId;
 use parking_lot::Mutex;
 use rpc::{Call, Refusal, Request, Write};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
-use tokio::task::JoinSet;
 
 use super::call::Caller;
 use super::member_handle::{Gone, MemberHandle};
@@ -53,10 +53,13 @@ impl Forwarder {
     }
 
     /// The members to forward writes to. Returns `None` if this one was removed from its cluster.
-    pub async fn others(&self, config: &Config) -> Result<Option<Vec<Callee>>, Gone> {
+    pub async fn others(&self, config: &Config) -> Result<Option<Arc<[Callee]>>, Gone> {
+        if let Some(peers) = self.member.peers() {
+            return Ok(Some(peers));
+        }
         let shares = config.cluster.share_definitions;
         let others = move |member: &member::Member| {
-            (!member.is_out_of_service(shares)).then(|| member.others())
+            (!member.is_out_of_service(shares)).then(|| member.others().into())
         };
         self.member.look(others).await
     }
@@ -65,30 +68,27 @@ impl Forwarder {
     /// has been removed without knowing it yet: the writer must then repeat the write elsewhere.
     pub async fn forward(
         &self,
-        others: Vec<Callee>,
-        write: Write,
+        others: &[Callee],
+        write: &Write,
         points: usize,
     ) -> Result<(), Removed> {
-        let mut calls = JoinSet::new();
+        let mut calls = Vec::new();
         for callee in others {
             if callee.is_up {
-                calls.spawn(self.clone().send(callee, write.clone(), points));
-            } else if let Some(permit) = self.permit_for_down(callee.member, &write) {
-                let sending = self.clone().send(callee, write.clone(), points);
+                calls.push(self.send(callee, write.clone(), points));
+            } else if let Some(permit) = self.permit_for_down(callee.member, write) {
+                let this = self.clone();
+                let callee = callee.clone();
+                let write = write.clone();
                 tokio::spawn(async move {
-                    let _ = sending.await;
+                    let _ = this.send(&callee, write, points).await;
                     drop(permit);
                 });
             } else {
-                self.miss(&callee, points, "it is down");
+                self.miss(callee, points, "it is down");
             }
         }
-
-        let mut result = Ok(());
-        while let Some(call) = calls.join_next().await {
-            result = result.and(call.unwrap_or(Ok(())));
-        }
-        result
+        join_all(calls).await.into_iter().collect()
     }
 
     fn permit_for_down(&self, member: MemberId, write: &Write) -> Option<OwnedSemaphorePermit> {
@@ -99,14 +99,14 @@ impl Forwarder {
         self.unawaited.clone().try_acquire_many_owned(bytes).ok()
     }
 
-    async fn send(self, callee: Callee, write: Write, points: usize) -> Result<(), Removed> {
-        let Callee { address, header, .. } = &callee;
+    async fn send(&self, callee: &Callee, write: Write, points: usize) -> Result<(), Removed> {
+        let Callee { address, header, .. } = callee;
         let request = Request::Write(write);
         match self.caller.call(address, header, &request, Call::Write.deadline()).await {
             Ok(Ok(_)) => {}
             Ok(Err(Refusal::Removed { .. })) => return Err(Removed),
-            Ok(Err(refusal)) => self.miss(&callee, points, &refusal.to_string()),
-            Err(error) => self.miss(&callee, points, &error.to_string()),
+            Ok(Err(refusal)) => self.miss(callee, points, &refusal.to_string()),
+            Err(error) => self.miss(callee, points, &error.to_string()),
         }
         Ok(())
     }
@@ -168,7 +168,8 @@ mod tests {
             packed: false,
             lines: "m f=1\nm f=2".into(),
         };
-        let forwarded = forwarder.forward(vec![callee(2, true), callee(3, false)], write, 2);
+        let others = [callee(2, true), callee(3, false)];
+        let forwarded = forwarder.forward(&others, &write, 2);
         assert_eq!(tokio::time::timeout(DEADLINE, forwarded).await.expect("it gives up"), Ok(()));
         assert_eq!(forwarder.missed(), BTreeMap::from([(member(2), 2), (member(3), 2)]));
     }

@@ -22,7 +22,8 @@ pub use disk::{Disk, RECORD_KIND};
 use host::system::audit::Actor;
 use host::system::memory::Share;
 use host::system::{clock, fault_injection};
-use member::{Command, CommandError, Done, InboundId, Input, Member, Now, Output, Ticket};
+use member::{Callee, Command, CommandError, Done, InboundId, Input, Member, Now, Output, Ticket};
+use parking_lot::RwLock;
 use rpc::{Answer, Header, Request};
 use tokio::sync::oneshot;
 
@@ -105,6 +106,7 @@ pub struct MemberHandle {
     mail: Sender<Message>,
     load: Arc<Load>,
     in_transit: Arc<InTransit>,
+    peers: Arc<RwLock<Option<Arc<[Callee]>>>>,
 }
 
 /// The member thread has ended because the daemon is shutting down.
@@ -117,11 +119,32 @@ impl MemberHandle {
     /// needs the handle.
     pub fn mailbox() -> (Self, Mailbox) {
         let (mail, inbox) = channel();
-        (Self { mail, load: Arc::default(), in_transit: Arc::default() }, Mailbox(inbox))
+        (
+            Self { mail, load: Arc::default(), in_transit: Arc::default(), peers: Arc::default() },
+            Mailbox(inbox),
+        )
     }
 
     pub fn load(&self) -> &Load {
         &self.load
+    }
+
+    /// The other members, as of the last outputs of the member thread. Each write needs them, and
+    /// waking that thread would cost more than the write itself.
+    ///
+    /// Returns `None` if this member may be out of service. Ask the thread then.
+    pub fn peers(&self) -> Option<Arc<[Callee]>> {
+        self.peers.read().clone()
+    }
+
+    /// True if a call comes from one of the [`Self::peers`], and is meant for this member.
+    pub fn is_from_peer(&self, header: &Header) -> bool {
+        let is_caller = |peer: &Callee| {
+            header.from == peer.member
+                && header.cluster == peer.header.cluster
+                && header.to == Some(peer.header.from)
+        };
+        self.peers.read().as_ref().is_some_and(|peers| peers.iter().any(is_caller))
     }
 
     /// False while the disk is so far behind that peers must retry later.
@@ -411,7 +434,17 @@ impl<E: Executor> Driver<E> {
         }
     }
 
+    /// Updates [`MemberHandle::peers`].
+    fn publish_peers(&self) {
+        let is_in_service =
+            [true, false].iter().all(|shares| !self.member.is_out_of_service(*shares));
+        let peers = is_in_service.then(|| self.member.others().into());
+        *self.executor.member().peers.write() = peers;
+    }
+
     fn carry_out(&mut self) {
+        // Whoever learns from an output that a member was added or removed can rely on it at once.
+        self.publish_peers();
         while let Some(output) = self.member.poll_output() {
             match output {
                 Output::Completed { ticket, result } => {

@@ -168,7 +168,8 @@ impl InfluxDbs {
     }
 }
 
-fn lasts(outage: &Outage, after: Time) -> bool {
+/// True if an outage was still going on after that time.
+pub(crate) fn lasts(outage: &Outage, after: Time) -> bool {
     // An end in the future is from before the clock was set back.
     outage.end.is_none_or(|end| after < end && end <= clock::now())
 }

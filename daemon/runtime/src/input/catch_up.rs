@@ -80,7 +80,7 @@ impl Reader {
     }
 
     /// The InfluxDBs that have the points of this database.
-    fn clients(&self, dbrp: &Dbrp) -> Vec<Arc<Client>> {
+    pub(crate) fn clients(&self, dbrp: &Dbrp) -> Vec<Arc<Client>> {
         let clients = self.sources.influxdbs.now();
         let names = self.sources.names(dbrp);
         names.iter().filter_map(|name| Some(clients.get(name)?.1.clone())).collect()

@@ -102,7 +102,12 @@ impl Comparison {
             _ => None,
         };
         let subscribes = |dbrp: &Dbrp| self.subscriptions.includes(dbrp);
-        self.log.write().handle_page(clock::instant(), from, page, subscribes);
+        let mut log = self.log.write();
+        log.handle_page(clock::instant(), from, page, subscribes);
+        // This happens under the same lock, so that no task goes on with only a part of the writes.
+        if log.contact.is_outnumbered() {
+            log.poll_forwarded();
+        }
     }
 }
 

@@ -3,6 +3,7 @@
 mod invalid_lines;
 mod name_quota;
 mod newest;
+pub mod polls;
 mod received;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -12,15 +13,16 @@ use std::sync::{Arc, LazyLock};
 use engine::{Index, TaskKey};
 use host::system::clock;
 use model::line_protocol::{self, Interner, LineErrors, Precision, Selection, Wanted};
-use model::{Point, Str, Time, Value};
+use model::{Point, Str, Tags, Time, Value};
 use parking_lot::{Mutex, RwLock, RwLockWriteGuard};
-use replica::{Dbrp, Points, fingerprint};
+use replica::{Dbrp, Instant, Logged, Points, Polled, WriteLog, fingerprint};
 use rpc::{LogPosition, WriteKind};
 use rustc_hash::FxHasher;
 use tokio::time::timeout;
 
 use self::invalid_lines::InvalidLines;
 use self::newest::NewestPoints;
+use self::polls::Polls;
 use self::received::{PointCounts, Received};
 use super::loopback::quota::LoopbackQuota;
 use super::loopback::{LoopbackPoints, POINT_BYTES};
@@ -30,6 +32,9 @@ use super::write_log::SharedLog;
 /// Size of the interner pool: one for each write that is likely to run concurrently.
 static INTERNERS: LazyLock<usize> =
     LazyLock::new(|| std::thread::available_parallelism().map_or(8, |cores| cores.get().min(8)));
+
+/// A poll reaches tasks in writes of at most this many points, so that full queues can slow it down.
+const POLLED_WRITE_POINTS: usize = 5_000;
 
 /// Takes the points of tasks: a worker, or a recording. Its methods must not block.
 pub trait Inbox: Send + Sync {
@@ -74,6 +79,7 @@ pub struct Ingest {
     interner_bytes: Option<usize>,
     received: Mutex<Received>,
     pub(crate) newest: NewestPoints,
+    pub polls: Arc<Polls>,
     pub invalid_lines: InvalidLines,
     /// Databases for which the warning about a missing retention policy has been logged.
     logged: Mutex<BTreeSet<Str>>,
@@ -189,11 +195,7 @@ impl Ingest {
         body: impl AsRef<[u8]>,
     ) -> (Written, Vec<Arc<TaskQueue>>) {
         let _under_way = self.under_way.read();
-        let policy = match retention_policy {
-            "" => self.default_retention_policy.as_str(),
-            given => given,
-        };
-        let dbrp = (Str::from(database), Str::from(policy));
+        let dbrp = self.dbrp(database, retention_policy);
         let (database, policy) = &dbrp;
         let Selection { points, measurements, uses_default_time, errors, .. } =
             self.parse(database, policy, precision, now, body.as_ref());
@@ -212,8 +214,34 @@ impl Ingest {
         {
             tracing::warn!(service = "http", "{warning}");
         }
-        let full = write.map(|write| self.distribute(&dbrp, kind, write, points, bytes));
+        self.polls.note_pushed(&dbrp, &points);
+        let full = write.map(|write| {
+            self.distribute(&dbrp, points, bytes, |log, now| log.add(now, &dbrp, kind, write))
+        });
         (Written { points: taken, errors }, full.unwrap_or_default())
+    }
+
+    /// The destination of a write, whose retention policy may be empty.
+    pub(crate) fn dbrp(&self, database: &str, retention_policy: &str) -> Dbrp {
+        let policy = match retention_policy {
+            "" => self.default_retention_policy.as_str(),
+            given => given,
+        };
+        (database.into(), policy.into())
+    }
+
+    /// Ingests the points of a poll, which must be in order of time.
+    pub(crate) async fn take_polled(&self, dbrp: &Dbrp, polled: Polled, points: &[Arc<Point>]) {
+        for write in points.chunks(POLLED_WRITE_POINTS) {
+            let add = |log: &mut WriteLog, now| log.add_polled(now, dbrp, polled);
+            wait_for_room(self.distribute(dbrp, write.to_vec(), 0, add)).await;
+        }
+    }
+
+    /// Counts the points of a measurement that a poll has found for the first time.
+    pub(crate) fn count_polled(&self, dbrp: &Dbrp, measurement: &Str, count: usize, newest: Time) {
+        self.received.lock().add(dbrp, true, std::iter::once((measurement, count)));
+        self.newest.note_polled(dbrp, measurement, newest, clock::now());
     }
 
     /// True if the writes to a database go into the log. A task that moves here takes only a state
@@ -285,6 +313,18 @@ impl Ingest {
         routes.index.matches(database, policy).is_some()
     }
 
+    /// True if any task reads this series.
+    pub(crate) fn is_series_wanted(
+        &self,
+        (database, policy): &Dbrp,
+        name: &Str,
+        tags: &Tags,
+    ) -> bool {
+        let routes = self.routes.read();
+        let Some(wanted) = routes.index.matches(database, policy) else { return false };
+        wanted.measurement(name).unwrap_or_else(|| wanted.series(name, tags))
+    }
+
     /// The databases and retention policies that tasks read.
     pub fn wanted_dbrps(&self) -> Vec<Dbrp> {
         self.routes.read().index.pairs().cloned().collect()
@@ -303,7 +343,8 @@ impl Ingest {
     async fn distribute_own(&self, dbrp: Dbrp, points: Vec<Arc<Point>>, bytes: usize) {
         if self.is_wanted(&dbrp.0, &dbrp.1) {
             let write = fingerprint(&dbrp, hash_ends(&points), &[]);
-            wait_for_room(self.distribute(&dbrp, WriteKind::Local, write, points, bytes)).await;
+            let add = |log: &mut WriteLog, now| log.add(now, &dbrp, WriteKind::Local, write);
+            wait_for_room(self.distribute(&dbrp, points, bytes, add)).await;
         }
     }
 
@@ -337,10 +378,9 @@ impl Ingest {
     fn distribute(
         &self,
         dbrp: &Dbrp,
-        kind: WriteKind,
-        fingerprint: u64,
         points: Vec<Arc<Point>>,
         bytes: usize,
+        add_to_log: impl FnOnce(&mut WriteLog, Instant) -> Logged,
     ) -> Vec<Arc<TaskQueue>> {
         let each = POINT_BYTES.max(bytes / points.len().max(1));
         let routes = self.routes.read();
@@ -348,7 +388,7 @@ impl Ingest {
         let shares = matches.map(|matches| matches.share(points)).unwrap_or_default();
         let _order = self.order.lock();
         let now = clock::elapsed();
-        let write = self.write_log.write().add(clock::instant(), dbrp, kind, fingerprint);
+        let write = add_to_log(&mut self.write_log.write(), clock::instant());
         let mut full = Vec::new();
         let mut parcels: Vec<Parcel<'_>> = Vec::new();
         for (key, points) in shares {
@@ -377,20 +417,23 @@ impl Ingest {
 
     fn count<'a>(&self, dbrp: &Dbrp, points: impl Iterator<Item = (&'a Str, usize)>) {
         let is_wanted = self.is_wanted(&dbrp.0, &dbrp.1);
-        self.received.lock().add(dbrp, is_wanted, points);
+        let mut received = self.received.lock();
+        received.add(dbrp, is_wanted, points);
+        received.note_push(dbrp, clock::instant());
     }
 
     pub fn has_received(&self, dbrp: &Dbrp, measurement: &Str) -> bool {
         self.received.lock().of(dbrp).is_some_and(|counts| counts.contains_key(measurement))
     }
 
-    pub(crate) fn has_received_any(&self, dbrp: &Dbrp) -> bool {
-        self.received.lock().of(dbrp).is_some()
+    /// When points of a database last came in any other way than by polling.
+    pub(crate) fn last_push(&self, dbrp: &Dbrp) -> Option<Instant> {
+        self.received.lock().last_push(dbrp)
     }
 
-    /// True if points have come, and all of them were meant for this member only.
+    /// True if points were pushed, and all of them were meant for this member only.
     pub(crate) fn is_fed_locally(&self, dbrp: &Dbrp) -> bool {
-        self.has_received_any(dbrp) && self.newest.measurements(dbrp).is_empty()
+        self.last_push(dbrp).is_some() && self.newest.measurements(dbrp).is_empty()
     }
 
     /// Points received by (database, retention policy, measurement).

@@ -7,6 +7,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use client::task::Arrival;
+use host::system::clock;
 use model::Str;
 use replica::Dbrp;
 use rpc::WriteKind;
@@ -22,6 +24,9 @@ const MAX_SURVEY_INTERVAL: Duration = Duration::from_mins(1);
 
 /// Interval between checks for a reason to survey early.
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
+
+/// A database has no writer if nothing was pushed for this long. CloudWatch writes every 5 minutes.
+const PUSH_TIMEOUT: Duration = Duration::from_mins(6);
 
 #[derive(Clone)]
 pub struct Sources {
@@ -52,11 +57,47 @@ impl Sources {
         is_stored.then_some(WriteKind::Cluster)
     }
 
-    /// True if InfluxDB has this database, but no subscription for it, and no point of it has come.
-    pub fn is_unconnected(&self, dbrp: &Dbrp) -> bool {
-        self.way(dbrp) == Some(WriteKind::Cluster)
-            && !self.influxdbs.is_subscribed(dbrp)
-            && !self.ingest.has_received_any(dbrp)
+    /// How the points of a database reach this member at present.
+    pub fn arrival(&self, dbrp: &Dbrp) -> Arrival {
+        let is_pushed = self.is_pushed(dbrp);
+        match self.is_polled(dbrp) {
+            true if is_pushed => Arrival::PolledAndPushed,
+            true => Arrival::Polled,
+            false if self.influxdbs.is_subscribed(dbrp) => Arrival::Subscription,
+            false if self.ingest.last_push(dbrp).is_some() => Arrival::Pushed,
+            false => Arrival::None,
+        }
+    }
+
+    /// True if a writer has sent points of this database within [`PUSH_TIMEOUT`].
+    pub(crate) fn is_pushed(&self, dbrp: &Dbrp) -> bool {
+        self.ingest.last_push(dbrp).is_some_and(|at| clock::instant() < at + PUSH_TIMEOUT)
+    }
+
+    fn is_polled(&self, dbrp: &Dbrp) -> bool {
+        self.ingest.write_log.read().polled().any(|polled| polled == dbrp)
+    }
+
+    /// True if InfluxDB has this database, but neither it nor a writer sends its points.
+    pub fn needs_polling(&self, dbrp: &Dbrp) -> bool {
+        !self.is_pushed(dbrp) && !self.has_subscription(dbrp) && self.influxdbs.has_all(dbrp, &[])
+    }
+
+    /// True if a write for all members must be refused, so that its writer moves to another one.
+    /// This member could not pass it on, and polls the same points from InfluxDB.
+    pub fn refuses_writes(&self, database: &str, retention_policy: &str) -> bool {
+        if !self.ingest.write_log.read().contact.is_outnumbered() {
+            return false;
+        }
+        let dbrp = self.ingest.dbrp(database, retention_policy);
+        self.is_polled(&dbrp)
+            && self.way(&dbrp) == Some(WriteKind::Cluster)
+            && !self.ingest.polls.troubles().contains_key(&dbrp)
+    }
+
+    /// True if the database has a subscription over any protocol, or should have one.
+    pub(crate) fn has_subscription(&self, dbrp: &Dbrp) -> bool {
+        self.influxdbs.is_subscribed(dbrp) || self.subscribes(dbrp)
     }
 
     /// True if a subscription over HTTP brings the points, or will once the database exists.

@@ -6,7 +6,7 @@
 //! the error.
 //!
 //! With `disable-subscriptions`, and for InfluxDB 2 and 3, which have no subscriptions, a pass only
-//! pings.
+//! pings. A login that is no admin cannot subscribe either, which is no error.
 //!
 //! With UDP, each source has a separate port ([`udp_sockets`]).
 //!
@@ -55,6 +55,9 @@ pub struct SubscriptionHealth {
     pub trouble: Option<String>,
     /// The number of our subscriptions after the last successful pass.
     pub linked: usize,
+    /// True if the last successful pass found that this InfluxDB, login or configuration has no
+    /// subscriptions.
+    pub is_query_only: bool,
     pub passes: u64,
     pub failures: u64,
     /// Databases and retention policies whose points InfluxDB fails to send here.
@@ -333,6 +336,7 @@ impl SubscriptionSync {
         }
         if let Some(health) = all.health_mut().get_mut(&self.config.name) {
             health.unheard = unheard;
+            health.is_query_only = !self.subscribes;
             health.compared = self.compared(all.identity());
         }
     }
@@ -367,6 +371,11 @@ impl SubscriptionSync {
             // A stale destination comes from a race in InfluxDB, and is reported only if it
             // repeats.
             Err(SyncError::Stale) => self.reconcile(identity).await,
+            // Only an admin can subscribe. Any other user's databases are polled.
+            Err(SyncError::Influx(error)) if error.needs_admin() => {
+                self.subscribes = false;
+                Ok(BTreeSet::new())
+            }
             result => result,
         }
     }

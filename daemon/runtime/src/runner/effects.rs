@@ -23,6 +23,7 @@ use crate::influxdb::InfluxDbs;
 use crate::influxdb::cluster_writer::{ClusterWriter, is_writer_of};
 use crate::influxdb::query::query;
 use crate::input::ingest::Ingest;
+use crate::input::ingest::polls::Polls;
 use crate::input::loopback::LoopbackPoints;
 use crate::input::loopback::quota::LoopbackQuota;
 use crate::input::write_log::SharedLog;
@@ -46,6 +47,7 @@ pub struct TaskHost {
     loopback: mpsc::UnboundedSender<(LoopbackPoints, usize)>,
     loopback_quota: Arc<LoopbackQuota>,
     write_log: Arc<SharedLog>,
+    polls: Arc<Polls>,
     /// Reports tasks that have panicked. The number of tasks bounds this channel.
     crashed: mpsc::UnboundedSender<CrashedTask>,
 }
@@ -65,6 +67,7 @@ impl TaskHost {
         let (loopback, coming) = mpsc::unbounded_channel();
         let loopback_quota = Arc::clone(&ingest.loopback_quota);
         let write_log = Arc::clone(&ingest.write_log);
+        let polls = Arc::clone(&ingest.polls);
         // Ingest holds the workers, which hold this host, so a strong reference would form a cycle.
         let ingest = Arc::downgrade(ingest);
         runtime.spawn(take_back(coming, ingest));
@@ -78,6 +81,7 @@ impl TaskHost {
             loopback,
             loopback_quota,
             write_log,
+            polls,
             crashed,
         }
     }
@@ -202,13 +206,15 @@ impl World for TaskHost {
     }
 
     fn outage(&self, input: &TaskInput, since: Time) -> Option<Outage> {
-        let sources = match input {
-            TaskInput::Queries(names) => names.clone(),
-            TaskInput::Writes(dbrps) => {
-                dbrps.iter().flat_map(|dbrp| self.influxdbs.senders_of(dbrp)).collect()
-            }
+        let dbrps = match input {
+            TaskInput::Queries(names) => return self.influxdbs.outage_of(names, since),
+            TaskInput::Writes(dbrps) => dbrps,
         };
-        self.influxdbs.outage_of(&sources, since)
+        let senders: Vec<_> =
+            dbrps.iter().flat_map(|dbrp| self.influxdbs.senders_of(dbrp)).collect();
+        // Polls fail for longer than InfluxDB is down, and also for other reasons.
+        let of_polls = dbrps.iter().find_map(|dbrp| self.polls.outage(dbrp, since));
+        of_polls.or_else(|| self.influxdbs.outage_of(&senders, since))
     }
 
     fn claim_outage_report(&self, audience: &Str, id: &Str) -> bool {

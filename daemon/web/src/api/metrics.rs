@@ -166,10 +166,20 @@ fn influxdb(out: &mut Families, app: &App) {
     });
     out.gauge("kapacitor_influxdb_up", "1 if the login and the last subscription sync succeeded.")
         .by("influxdb", up);
-    out.gauge("kapacitor_subscriptions", "InfluxDB subscriptions of this member.")
-        .by("influxdb", health.iter().map(|(name, health)| (name, health.linked)));
+    let subscribed = health.iter().filter(|(_, health)| !health.is_query_only);
+    out.gauge("kapacitor_subscriptions", "Subscriptions of this member, where it should have any.")
+        .by("influxdb", subscribed.map(|(name, health)| (name, health.linked)));
     out.counter("kapacitor_subscription_passes_failed_total", "Failed subscription syncs.")
         .by("influxdb", health.iter().map(|(name, health)| (name, health.failures)));
+
+    let polls = &app.ingest.polls;
+    out.gauge("kapacitor_polled_databases", "Databases and retention policies that are polled.")
+        .value(polls.count());
+    out.counter("kapacitor_poll_queries_total", "Queries that polls have sent to InfluxDB.")
+        .value(polls.queries.load(Relaxed));
+    out.counter("kapacitor_poll_points_read_total", "Points that polls have read, new or not.")
+        .value(polls.points_read.load(Relaxed));
+
     let databases = app.influxdb_writer.status();
     let writes = |value: fn(&WriteStatus) -> u64| {
         databases.iter().map(move |(to, status)| ([&to.name, &to.influxdb], value(status)))

@@ -284,6 +284,7 @@ paths:
         - {$ref: '#/components/parameters/scriptFormat'}
         - {$ref: '#/components/parameters/dotView'}
         - {$ref: '#/components/parameters/memory'}
+        - {$ref: '#/components/parameters/arrivals'}
         - {$ref: '#/components/parameters/usage'}
       responses:
         '200':
@@ -327,6 +328,7 @@ paths:
         - {$ref: '#/components/parameters/scriptFormat'}
         - {$ref: '#/components/parameters/dotView'}
         - {$ref: '#/components/parameters/memory'}
+        - {$ref: '#/components/parameters/arrivals'}
         - {$ref: '#/components/parameters/usage'}
         - name: replay-id
           in: query
@@ -1607,6 +1609,12 @@ components:
       description: Measure the state of running tasks.
       schema: {type: boolean}
       example: true
+    arrivals:
+      name: arrivals
+      in: query
+      description: Add how the points of running stream tasks arrive.
+      schema: {type: boolean}
+      example: true
     usage:
       name: usage
       in: query
@@ -1757,6 +1765,10 @@ components:
           description: In a cluster, the addresses of the members that run it.
         memory: {type: integer, format: int64, description: 'The size of its state in bytes, on request.'}
         usage: {$ref: '#/components/schemas/Usage'}
+        arrivals:
+          type: object
+          additionalProperties: {type: string, enum: [subscription, pushed, polled, polled-and-pushed, none]}
+          description: How the points of each `database.policy` reach the member, on request.
         event-time: {$ref: '#/components/schemas/EventTime'}
         pending: {type: array, items: {$ref: '#/components/schemas/PendingAlert'}}
 

@@ -232,5 +232,6 @@ fn view_options(params: &Params) -> ApiResult<ViewOptions> {
     let labels = switch("dot-view", "attributes", "labels")?;
     let memory = switch("memory", "false", "true")?;
     let usage = switch("usage", "false", "true")?;
-    Ok(ViewOptions { raw, labels, memory, usage })
+    let arrivals = switch("arrivals", "false", "true")?;
+    Ok(ViewOptions { raw, labels, memory, usage, arrivals })
 }

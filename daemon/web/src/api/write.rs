@@ -27,6 +27,7 @@ use super::request::{Accepted, Params};
 use super::response::{ApiError, ApiResult, compact, no_content};
 
 const REMOVED: &str = "this member was removed from its cluster: write to another one";
+const CUT_OFF: &str = "this member is cut off from the rest of its cluster: write to another one";
 
 /// Responds with 204 if all lines are valid. Otherwise it accepts the valid ones, and lists the
 /// others in the words of InfluxDB, after which Telegraf does not repeat the write.
@@ -82,12 +83,22 @@ async fn write_to_all(app: &App, write: Write) -> ApiResult<Written> {
     }
     let others =
         app.forwarder.others(&app.config).await?.ok_or_else(|| ApiError::unavailable(REMOVED))?;
+    let check_contact = || {
+        if app.reader.sources.refuses_writes(&write.database, &write.retention_policy) {
+            return Err(ApiError::unavailable(CUT_OFF));
+        }
+        Ok(())
+    };
+    check_contact()?;
+
     // Each call to another member holds a copy of the body.
     let copies = app.bodies.reserve(write.lines.len() * others.len());
     let _copies = copies.ok_or_else(|| ApiError::unavailable(OVERLOADED))?;
     let written = take(&app.bodies, &app.ingest, WriteKind::Cluster, write.clone()).await?;
-    let forwarded = app.forwarder.forward(others, write, written.points).await;
+    let forwarded = app.forwarder.forward(&others, &write, written.points).await;
     forwarded.map_err(|_| ApiError::unavailable(REMOVED))?;
+    // The member may have found that it is cut off while it was waiting for the others.
+    check_contact()?;
     Ok(written)
 }
 

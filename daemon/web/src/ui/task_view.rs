@@ -7,7 +7,7 @@ use app::explain::closed_filter;
 use app::status::alerts::ListedAlert;
 use axum::Extension;
 use client::alerts::AlertState;
-use client::task::EventTime;
+use client::task::{Arrivals, EventTime};
 use engine::{NodeError, NodeOutline};
 use host::access::auth::permissions::{Caller, Needs};
 use host::system::{audit, clock};
@@ -141,6 +141,7 @@ async fn render(
             div {
                 (pending_alerts(&pending, &alerts))
                 @if answer.is_none() { (explanation_card(id, params, &html! {})) }
+                @if !inspection.arrivals.is_empty() { (arrivals_card(&inspection.arrivals)) }
                 @if let Some(event_time) = &inspection.event_time { (event_time_card(event_time)) }
                 @if let Some((time, last, node)) = latest {
                     section #last-error .card .padded {
@@ -186,6 +187,15 @@ fn latest_error(nodes: &[NodeOutline]) -> Option<(Time, &NodeError, &NodeOutline
 fn source_line(script: &str, number: u32) -> Option<&str> {
     let index = (number as usize).checked_sub(1)?;
     script.lines().nth(index).map(str::trim)
+}
+
+fn arrivals_card(arrivals: &Arrivals) -> Markup {
+    let lines = html! {
+        div #arrivals {
+            @for (dbrp, arrival) in arrivals { p { code { (cut(dbrp, NAME)) } " " (arrival.describe()) "." } }
+        }
+    };
+    card("How points arrive", &lines)
 }
 
 fn event_time_card(event_time: &EventTime) -> Markup {

@@ -17,6 +17,8 @@ const REPLICATED_WRITES: usize = 4;
 
 /// How points reach the members.
 pub(super) enum Way {
+    /// Nothing sends them.
+    Polling,
     /// A second output of the kind `influxdb`. It tries each of its URLs until one works.
     Output(Vec<SocketAddr>),
     /// InfluxDB passes on each write that it has accepted completely.
@@ -40,6 +42,7 @@ impl Telegraf {
                 let status = post(influxdb, "/write?db=telegraf", &for_influxdb);
                 let written = status.map(|_| std::mem::take(&mut for_influxdb));
                 match &way {
+                    Way::Polling => {}
                     Way::Output(urls) => {
                         for_members.push_str(&points);
                         let path = "/cluster/write?db=telegraf&rp=autogen";

@@ -13,6 +13,7 @@ use rpc::SpecKey;
 use rules::deploy::load_directory::LoadError;
 use rules::inspect::findings::{Finding, FindingKind};
 use rules::tasks::restart_crashed::TaskCrashes;
+use runtime::input::ingest::polls::PollError;
 
 use super::REMEMBERED;
 use super::clocks::Skew;
@@ -21,6 +22,9 @@ use super::observer::Observation;
 
 /// Long enough to ignore a failure that the next attempt fixes.
 const RETRY: Duration = Duration::from_secs(5);
+
+/// Long enough to ignore a failure that the next poll fixes.
+const POLL_RETRY: Duration = Duration::from_secs(15);
 
 /// Long enough to restart or upgrade a member.
 pub(super) const RESTART: Duration = Duration::from_secs(90);
@@ -75,7 +79,7 @@ const fn kind(name: &'static str, delay: Duration, find: Find) -> ProblemKind {
 }
 
 /// All kinds, the worst first.
-pub(super) const KINDS: [ProblemKind; 38] = [
+pub(super) const KINDS: [ProblemKind; 39] = [
     kind(RESTORED, Duration::ZERO, restored),
     kind(RECEIVER, RETRY, receivers),
     kind(MUTED, Duration::ZERO, mutings),
@@ -86,6 +90,7 @@ pub(super) const KINDS: [ProblemKind; 38] = [
     kind("disk", Duration::ZERO, disk),
     kind("influxdb", RETRY, influxdbs),
     kind("subscription", Duration::ZERO, subscriptions),
+    kind("polling", POLL_RETRY, failing_polls),
     kind("no-source", RESTART, unconnected_databases),
     kind("no-points", Duration::ZERO, silent_databases),
     kind("memory", Duration::ZERO, super::memory::find),
@@ -271,17 +276,40 @@ fn influxdbs(seen: &Observation<'_>) -> Vec<Symptom> {
     failing.chain(logins).collect()
 }
 
-/// Finds the databases whose points have no way to come here. Some get points only once a day, so
-/// after a restart a database is reported only if InfluxDB has got points for it since.
+fn failing_polls(seen: &Observation<'_>) -> Vec<Symptom> {
+    let influxdbs = &seen.app.influxdbs;
+    let refusals = influxdbs.refusals();
+    let away = influxdbs.away();
+    let is_reported = |name: &String| {
+        refusals.contains_key(name.as_str()) || away.iter().any(|(away, _)| away == name)
+    };
+    let mut troubles = seen.app.ingest.polls.troubles();
+    troubles.retain(|dbrp, _| !seen.app.reader.sources.names(dbrp).iter().any(is_reported));
+
+    let found = troubles.into_iter().map(|((database, policy), error)| {
+        let (what, remedy) = match error {
+            PollError::Query(_) => ("fails", "check the login's right to read it, and the load of InfluxDB; or let Telegraf push its points (docs/telegraf.md)"),
+            PollError::TooLarge | PollError::TooSlow => ("cannot keep up", "let Telegraf push its points to the members: see docs/telegraf.md"),
+        };
+        let text = format!("polling {database}.{policy} {what}: {error}");
+        symptom(format!("database {database}.{policy}"), text, remedy)
+    });
+    found.collect()
+}
+
+/// Finds the databases whose points have no way to come here, because polling is off. Some get
+/// points only once a day, so a restart alone reports none.
 fn unconnected_databases(seen: &Observation<'_>) -> Vec<Symptom> {
-    let remedy =
-        "give Telegraf an output for /cluster, or replicate the database: see docs/influxdb.md";
+    if !seen.app.config.catch_up.is_zero() {
+        return Vec::new();
+    }
+    let remedy = "remove catch-up = \"0s\" from [task], so that members can poll it; or let Telegraf push its points";
     let sources = &seen.app.reader.sources;
     let mut dbrps = seen.app.ingest.wanted_dbrps();
     dbrps.retain(|dbrp| {
-        sources.is_unconnected(dbrp)
-            && (seen.audit.newly_read.contains(dbrp)
-                || seen.app.ingest.write_log.read().is_broken(dbrp))
+        seen.audit.newly_read.contains(dbrp)
+            && sources.needs_polling(dbrp)
+            && sources.arrival(dbrp) == client::task::Arrival::None
     });
     let found = dbrps.iter().map(|(database, policy)| {
         let text = format!("tasks read {database}.{policy}, but it has no subscription, and no point of it has come");

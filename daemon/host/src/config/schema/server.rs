@@ -125,7 +125,7 @@ pub(super) static SECTIONS: &[ConfigSection] = &[
         "snapshot-interval" = Duration("1m0s"), ZeroOrWithin("1s", "24h");
         /// How far back tasks read points from InfluxDB: those that they have missed, and the
         /// history that a new rule needs. A history with few points may be longer. A longer time
-        /// costs more queries at a start. 0s: never.
+        /// costs more queries at a start. 0s: never, which also turns polling off.
         "catch-up" = Duration("1h0m0s"), ZeroOrWithin("1s", "168h");
         /// How late a point may arrive and still count as if it were in order. Results that combine
         /// several series are delayed by this time. If it is shorter than the writers take to flush

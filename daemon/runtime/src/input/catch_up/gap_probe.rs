@@ -1,5 +1,5 @@
 //! Asks InfluxDB for newer points while a database is silent. [`replica::WriteLog`] decides when,
-//! and what follows.
+//! and what follows. If they should have been pushed, the member begins to poll them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -17,14 +17,10 @@ use tokio::time::{Instant, MissedTickBehavior, interval, sleep, timeout};
 
 use super::Reader;
 use crate::input::ingest::Ingest;
+use crate::input::polling::{IN_BUFFER, Pollers};
 
 /// A point that InfluxDB has stored reaches a healthy subscription within this time.
 const IN_TRANSIT: Duration = Duration::from_millis(300);
-/// Without a subscription, a stored point comes here within this time. Each output of Telegraf
-/// flushes at its own moment, by default every 10 s.
-const IN_BUFFER: Duration = Duration::from_secs(12);
-/// The least delay between probes while a writer has a backlog. It lets tasks read each gap.
-const MIN_DELAY_IN_BACKLOG: Duration = Duration::from_secs(3);
 /// The timers of tasks wait for a probe, so it ends after this time.
 const TIME_LIMIT: Duration = Duration::from_secs(5);
 /// The delay after a probe is this many times as long as its queries took, which spares a large
@@ -40,8 +36,8 @@ pub struct Prober {
 }
 
 impl Prober {
-    /// Runs until it is aborted.
-    pub async fn run(self) {
+    /// Runs until it is aborted, and leaves the databases that are polled to `pollers`.
+    pub async fn run(self, mut pollers: Pollers) {
         let mut ticks = interval(COMPARE_INTERVAL);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let mut probes = JoinSet::new();
@@ -56,6 +52,7 @@ impl Prober {
             while let Some(Ok(dbrp)) = probes.try_join_next() {
                 probing.remove(&dbrp);
             }
+            pollers.update();
             let dbrps = self.ingest.wanted_dbrps();
             self.note_writes(&dbrps);
             let way = |dbrp: &Dbrp| Some((dbrp.clone(), self.reader.sources.way(dbrp)?));
@@ -64,13 +61,7 @@ impl Prober {
             watched_since = dbrps.iter().map(|dbrp| (dbrp.clone(), since(dbrp))).collect();
             let due = self.ingest.write_log.write().watch(clock::instant(), &ways);
             for (dbrp, way) in ways {
-                if probing.contains(&dbrp) {
-                    continue;
-                }
-                // A backlog ends the silence, but the newest points are still only in InfluxDB.
-                let is_backlog_arriving = self.ingest.newest.take_backlog(&dbrp);
-                if is_backlog_arriving || due.contains(&dbrp) {
-                    probing.insert(dbrp.clone());
+                if due.contains(&dbrp) && probing.insert(dbrp.clone()) {
                     let since = watched_since[&dbrp];
                     probes.spawn(self.clone().probe(dbrp, way, since));
                 }
@@ -99,9 +90,12 @@ impl Prober {
             None if self.reader.sources.influxdbs.away().is_empty() => Probe::Nothing,
             None => Probe::Unreachable,
         };
-        self.ingest.write_log.write().handle_probe(clock::instant(), &dbrp, probe);
-        let has_backlog = self.ingest.newest.expects_backlog(&dbrp);
-        sleep(if has_backlog { delay.max(MIN_DELAY_IN_BACKLOG) } else { delay }).await;
+        if probe == Probe::Gap && !self.reader.sources.has_subscription(&dbrp) {
+            self.ingest.write_log.write().start_polling(&dbrp);
+        } else {
+            self.ingest.write_log.write().handle_probe(clock::instant(), &dbrp, probe);
+        }
+        sleep(delay).await;
         dbrp
     }
 
@@ -175,8 +169,7 @@ impl Prober {
         let newest = &self.ingest.newest;
         let is_buffered = way != WriteKind::Subscription;
         let deadline = Instant::now() + if is_buffered { IN_BUFFER } else { IN_TRANSIT };
-        let is_known =
-            || newest.expects_backlog(dbrp) || self.ingest.write_log.read().is_broken(dbrp);
+        let is_known = || self.ingest.write_log.read().is_broken(dbrp);
         loop {
             sleep(IN_TRANSIT).await;
             if found.iter().all(|(name, time)| newest.get(dbrp, name.as_ref()) >= Some(*time)) {
@@ -191,9 +184,6 @@ impl Prober {
             let text =
                 "InfluxDB has points that did not come here: reading them until they do again";
             tracing::warn!(service = "influxdb", %database, retention_policy = %policy, "{text}");
-        }
-        if is_buffered && let Some(end) = found.iter().map(|(_, time)| *time).max() {
-            newest.expect_backlog(dbrp, end);
         }
         // The next probe looks for points after these.
         for (name, time) in found {

@@ -1,7 +1,7 @@
 //! The times of the newest points that have come for all members. Any newer point in InfluxDB was
 //! missed. They also tell which measurements *lag*: their points keep arriving late.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use engine::{READ_OVERLAP, USUAL_AGE};
 use model::line_protocol::Measurement;
@@ -30,15 +30,6 @@ struct Table {
     quota: NameQuota,
     /// The number of times in all [`Newest::ahead`].
     ahead: usize,
-    backlogs: BTreeMap<Dbrp, Backlog>,
-}
-
-/// Old points that InfluxDB has, and that their writer has yet to send to this member.
-struct Backlog {
-    /// The time of the newest of them.
-    end: Time,
-    /// Some have come since [`NewestPoints::take_backlog`].
-    is_arriving: bool,
 }
 
 #[derive(Default)]
@@ -48,7 +39,7 @@ struct Newest {
     /// The times of the other points, from hosts whose clocks are ahead. They must not hide the
     /// points of all other hosts.
     ahead: BTreeSet<Time>,
-    /// False if only probes have found its points.
+    /// False if only probes and polls have found its points.
     has_come: bool,
     /// Set if the newest point was late when it came.
     late: Option<LateRun>,
@@ -116,12 +107,15 @@ impl NewestPoints {
                 known.has_come = true;
             }
         }
-        if let Some(backlog) = table.backlogs.get_mut(dbrp) {
-            backlog.is_arriving = true;
-            if measurements.iter().any(|measurement| measurement.newest >= Some(backlog.end)) {
-                table.backlogs.remove(dbrp);
-            }
-        }
+    }
+
+    /// Notes the newest point of a measurement that a poll has found.
+    pub(super) fn note_polled(&self, dbrp: &Dbrp, measurement: &Str, time: Time, now: Time) {
+        let table = &mut *self.0.lock();
+        let of_dbrp = table.by_name.entry(dbrp.clone()).or_default();
+        let known = of_dbrp.entry(measurement.clone()).or_default();
+        known.note_age(Some(time), now);
+        known.advance(Some(time), &[], &mut table.ahead);
     }
 
     /// The measurements that writes have brought, sorted.
@@ -137,22 +131,6 @@ impl NewestPoints {
     /// The lag of a measurement, or the longest of all. Zero if there is none.
     pub(crate) fn lag(&self, dbrp: &Dbrp, measurement: Option<&Str>, now: Time) -> Duration {
         self.find(dbrp, measurement, |known| known.lag(now)).unwrap_or_default()
-    }
-
-    /// Notes that the writer of a database has yet to send the points up to this time.
-    pub(crate) fn expect_backlog(&self, dbrp: &Dbrp, end: Time) {
-        self.0.lock().backlogs.insert(dbrp.clone(), Backlog { end, is_arriving: false });
-    }
-
-    /// True until a write has reached the end of the backlog.
-    pub(crate) fn expects_backlog(&self, dbrp: &Dbrp) -> bool {
-        self.0.lock().backlogs.contains_key(dbrp)
-    }
-
-    /// True if a part of the backlog has come since the last call, and more is to come.
-    pub(crate) fn take_backlog(&self, dbrp: &Dbrp) -> bool {
-        let mut table = self.0.lock();
-        table.backlogs.get_mut(dbrp).is_some_and(|backlog| std::mem::take(&mut backlog.is_arriving))
     }
 
     /// Notes that the points up to this time are accounted for. A task reads this measurement, so

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use model::Str;
-use replica::Dbrp;
+use replica::{Dbrp, Instant};
 use rustc_hash::FxHashMap;
 
 use super::name_quota::NameQuota;
@@ -15,6 +15,8 @@ pub(super) type PointCounts = BTreeMap<(Str, Str, Str), u64>;
 pub(super) struct Received {
     counts: FxHashMap<Dbrp, FxHashMap<Str, u64>>,
     quota: NameQuota,
+    /// When each database in `counts` last got points that were not polled.
+    last_pushes: FxHashMap<Dbrp, Instant>,
 }
 
 impl Received {
@@ -40,6 +42,19 @@ impl Received {
                 number as u64;
             known = self.counts.get_mut(dbrp);
         }
+    }
+
+    /// Notes that the points that were just added have been pushed.
+    pub(super) fn note_push(&mut self, dbrp: &Dbrp, now: Instant) {
+        if let Some(last) = self.last_pushes.get_mut(dbrp) {
+            *last = now;
+        } else if self.counts.contains_key(dbrp) {
+            self.last_pushes.insert(dbrp.clone(), now);
+        }
+    }
+
+    pub(super) fn last_push(&self, dbrp: &Dbrp) -> Option<Instant> {
+        self.last_pushes.get(dbrp).copied()
     }
 
     /// The numbers of points by measurement, or `None` if there were no points.

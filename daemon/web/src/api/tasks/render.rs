@@ -23,6 +23,8 @@ pub(super) struct ViewOptions {
     pub(super) memory: bool,
     /// `usage=true`
     pub(super) usage: bool,
+    /// `arrivals=true`
+    pub(super) arrivals: bool,
 }
 
 fn wants(fields: &[&str], field: &str) -> bool {
@@ -59,7 +61,7 @@ async fn render(
     let dot = wants(fields, "dot");
     let mut live = BTreeMap::new();
     let ViewOptions { labels, memory, usage, .. } = options;
-    if stats || dot || memory || usage {
+    if stats || dot || memory || usage || options.arrivals {
         live =
             inspect::live::fields(tasks, ids, WantedFields { stats, dot, labels, memory, usage })
                 .await;
@@ -76,6 +78,7 @@ async fn render(
         let memory = live.memory;
         let usage = live.usage;
         let event_time = live.event_time.take();
+        let arrivals = std::mem::take(&mut live.arrivals);
         let mut task = task_json(tasks, id, live, options, fields)?;
         if with_index && !index.is_empty() {
             task["index"] = json!(index);
@@ -85,6 +88,9 @@ async fn render(
         }
         if let Some(usage) = usage {
             task["usage"] = json!(usage);
+        }
+        if options.arrivals && !arrivals.is_empty() {
+            task["arrivals"] = json!(arrivals);
         }
         if let Some(event_time) = event_time {
             task["event-time"] = json!(event_time);

@@ -1,0 +1,183 @@
+//! Decides what a poll reads, and which of those points tasks get. It uses no clock or socket.
+//!
+//! A poll returns the new points, and those of the previous poll once more: a task may since have
+//! copied the state of a member that was one poll behind. If that is more than fits into the
+//! memory, as after an outage, the poll is read in parts, oldest first.
+
+mod measurement;
+#[cfg(test)]
+mod tests;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use influx::stored_points::Extent;
+use model::{Duration, Point, Str, Tags, Time};
+
+use self::measurement::Measurement;
+use crate::input::ingest::polls::{PollError, Pushes};
+
+/// The time between two polls.
+pub(super) const INTERVAL: Duration = Duration::from_secs(10);
+
+/// A part of a poll covers at least this time.
+const MIN_PART: Duration = Duration::from_secs(2);
+
+#[derive(Clone, Copy)]
+pub(super) struct Limits {
+    /// How far a poll goes back from the newest point of a measurement.
+    pub(super) overlap: Duration,
+    /// Older points are not read.
+    pub(super) catch_up: Duration,
+    /// The number of points that may be in memory at once, and of series in one measurement.
+    pub(super) points: usize,
+}
+
+/// The stored points of a database.
+pub(super) trait Store {
+    /// Reads one measurement, or all. The points of each series are in order of time. The result
+    /// may be incomplete if it has more than `limit`.
+    fn read(
+        &self,
+        measurement: Option<&Str>,
+        extent: Extent<'_>,
+        limit: usize,
+    ) -> impl Future<Output = Result<Vec<Arc<Point>>, PollError>> + Send;
+}
+
+/// The points of a poll, or of a part of it. Both lists are in order of time.
+#[derive(Default)]
+pub(super) struct Found {
+    /// See [`replica::Polled::Earlier`].
+    pub(super) earlier: Vec<Arc<Point>>,
+    pub(super) current: Vec<Arc<Point>>,
+    /// For each measurement, the number of points that are found for the first time, and the time
+    /// of the newest.
+    pub(super) new: BTreeMap<Str, (usize, Time)>,
+}
+
+/// The reason why a part of a poll was not read.
+enum Interruption {
+    /// A query that begins at this time has too many points.
+    TooMany {
+        from: Time,
+    },
+    Failed(PollError),
+}
+
+/// How far each series of a database has been read.
+pub(super) struct Cursor {
+    limits: Limits,
+    /// `None` stands for all measurements.
+    measurements: BTreeMap<Option<Str>, Measurement>,
+    /// Tasks have the points that were stored before this time.
+    complete_until: Time,
+    /// The start of the current poll.
+    now: Time,
+    /// The end and the length of the last part of the current poll.
+    last_part: Option<(Time, Duration)>,
+}
+
+impl Cursor {
+    /// The first poll returns the points that were stored from about `since` on.
+    pub(super) fn new(since: Time, limits: Limits) -> Self {
+        let measurements = BTreeMap::new();
+        Self { limits, measurements, complete_until: since, now: since, last_part: None }
+    }
+
+    /// Prepares a poll of the `wanted` measurements. Then call [`Cursor::next_part`] until it
+    /// returns `None`. After an error, the next poll makes up for this one.
+    pub(super) async fn begin_poll(
+        &mut self,
+        store: &impl Store,
+        wanted: BTreeSet<Option<Str>>,
+        now: Time,
+    ) -> Result<(), PollError> {
+        self.now = now;
+        self.last_part = None;
+        self.measurements.retain(|name, _| wanted.contains(name));
+        for name in wanted {
+            if let Some(known) = self.measurements.get_mut(&name) {
+                known.sweep(store, now).await?;
+            } else {
+                let times = self.complete_until..now;
+                let new = Measurement::open(store, name.clone(), times, self.limits).await?;
+                self.measurements.insert(name, new);
+            }
+        }
+        Ok(())
+    }
+
+    /// Reads as much of the poll as fits into the memory, which is usually all of it.
+    pub(super) async fn next_part(
+        &mut self,
+        store: &impl Store,
+    ) -> Result<Option<Found>, PollError> {
+        let (mut start, mut until) = match self.last_part {
+            Some((end, _)) if end == self.now => return Ok(None),
+            Some((end, length)) => (end, self.now.min(end.plus(length).plus(length))),
+            None => (self.now.minus(self.limits.catch_up), self.now),
+        };
+        let reached = start;
+        let all = loop {
+            match self.read(store, until).await {
+                Ok(all) => break all,
+                Err(Interruption::Failed(error)) => return Err(error),
+                Err(Interruption::TooMany { from }) => start = from.max(reached),
+            }
+            let half = Duration(until.since(start).0 / 2);
+            if half < MIN_PART {
+                return Err(PollError::TooLarge);
+            }
+            until = start.plus(half);
+        };
+
+        // A poll that does not fit into the memory is too large to be repeated.
+        let is_repeated = self.last_part.is_none() && until == self.now;
+        let mut found = Found::default();
+        for (measurement, points) in self.measurements.values_mut().zip(all) {
+            measurement.advance(points, self.now, is_repeated, &mut found);
+        }
+        found.earlier.sort_by_key(|point| point.time);
+        found.current.sort_by_key(|point| point.time);
+        self.last_part = Some((until, until.since(start)));
+        self.complete_until = self.now;
+        Ok(Some(found))
+    }
+
+    /// Returns the points of each measurement that tasks are to get, up to a time.
+    async fn read(
+        &mut self,
+        store: &impl Store,
+        until: Time,
+    ) -> Result<Vec<Vec<Arc<Point>>>, Interruption> {
+        let mut all: Vec<Vec<Arc<Point>>> = Vec::new();
+        let mut room = self.limits.points;
+        for measurement in self.measurements.values_mut() {
+            match measurement.read(store, self.now, until, room).await {
+                Ok(points) => {
+                    room -= points.len();
+                    all.push(points);
+                }
+                // The backlog of another measurement may have taken the room.
+                Err(Interruption::TooMany { from }) => {
+                    let from = all.iter().flatten().map(|point| point.time).fold(from, Time::min);
+                    return Err(Interruption::TooMany { from });
+                }
+                Err(failed) => return Err(failed),
+            }
+        }
+        Ok(all)
+    }
+
+    pub(super) fn note_pushes(&mut self, pushes: &Pushes) {
+        for measurement in self.measurements.values_mut() {
+            measurement.note_pushes(pushes);
+        }
+    }
+
+    /// The latest time at which a point is due of a series that tasks want and no writer pushes.
+    pub(super) fn unpushed_due(&self, is_wanted: impl Fn(&Str, &Tags) -> bool) -> Option<Time> {
+        self.measurements.values().filter_map(|known| known.unpushed_due(&is_wanted)).max()
+    }
+}

@@ -1,0 +1,336 @@
+//! The queries that poll one measurement.
+//!
+//! InfluxDB cannot tell which points were stored last, so there are three kinds:
+//! - The *window* has the recent points of all series.
+//! - A series is *overdue* if its last point is older than that. It is read from its own last point.
+//! - Once a minute, a *sweep* asks for the last point of each series before the window. It finds the
+//!   overdue series that are new, or that have points again after a silence.
+
+use std::collections::hash_map::Entry;
+use std::ops::Range;
+use std::sync::Arc;
+
+use engine::{READ_OVERLAP, SeriesKey, USUAL_AGE};
+use influx::stored_points::Extent;
+use model::{Duration, Point, Str, Tags, Time};
+use rustc_hash::{FxHashMap, FxHashSet};
+
+use super::{Found, INTERVAL, Interruption, Limits, Store};
+use crate::input::ingest::polls::{PollError, Pushes};
+
+const SWEEP_INTERVAL: Duration = Duration::from_secs(60);
+/// A sweep goes back this far from the window, because InfluxDB 3 scans all points in between. Once
+/// in this time, it goes back by all of [`Limits::catch_up`].
+const SWEEP_DEPTH: Duration = Duration::from_secs(900);
+/// An overdue series is read at each poll for this long after it had new points. That includes a
+/// writer that flushes once a minute.
+const ACTIVE: Duration = Duration::from_secs(90);
+/// One query reads at most this many overdue series, whose last points are at most so far apart.
+const BATCH_SERIES: usize = 100;
+const BATCH_SPREAD: Duration = Duration::from_secs(60);
+/// Bounds the product of the number of series and the time by which the first poll goes back.
+const FIRST_POLL_BUDGET: Duration = Duration::from_secs(100_000);
+/// A series counts as pushed if its pushed points are at most this far behind the stored ones.
+const MAX_PUSH_LAG: Duration = Duration::from_secs(60);
+
+pub(super) struct Measurement {
+    name: Option<Str>,
+    limits: Limits,
+    series: FxHashMap<SeriesKey, Series>,
+    last_sweep: Time,
+}
+
+struct Series {
+    measurement: Str,
+    tags: Tags,
+    /// The time of the newest point that was found.
+    newest: Time,
+    /// The next poll returns the points after this time, which is at most `newest`.
+    resume: Time,
+    /// The points up to this time were stored before polling began.
+    earlier_until: Time,
+    /// The number of fields in the newest point.
+    fields: usize,
+    /// When there was last a sign of points that have to be read.
+    active_at: Time,
+    /// When new points were last found, and how long after the previous ones.
+    found: Option<(Time, Duration)>,
+    /// The time of the newest point that was pushed.
+    pushed: Option<Time>,
+}
+
+impl Series {
+    /// A series of which no point after `resume` has been found.
+    fn new(point: &Point, resume: Time, now: Time) -> Self {
+        Self {
+            measurement: point.name.clone(),
+            tags: point.tags.clone(),
+            newest: resume,
+            resume,
+            earlier_until: resume,
+            fields: point.fields.len(),
+            active_at: now,
+            found: None,
+            pushed: None,
+        }
+    }
+
+    fn is_active(&self, now: Time) -> bool {
+        now.since(self.active_at) <= ACTIVE
+    }
+
+    /// True if a writer has pushed the points of earlier polls. Those of the last one may still be
+    /// in its buffer.
+    fn is_pushed(&self) -> bool {
+        let is_new = self.resume <= self.earlier_until;
+        is_new || self.pushed.is_some_and(|pushed| self.resume <= pushed.plus(MAX_PUSH_LAG))
+    }
+}
+
+impl Measurement {
+    /// Finds the series, for a first poll of the points that were stored in about these `times`.
+    ///
+    /// That poll also goes back a little from the last point of each series. A task that has read
+    /// its history or copied a state may lack the last write of a series that is late.
+    pub(super) async fn open(
+        store: &impl Store,
+        name: Option<Str>,
+        times: Range<Time>,
+        limits: Limits,
+    ) -> Result<Self, PollError> {
+        let Range { start: since, end: now } = times;
+        let mut this = Self { name, limits, series: FxHashMap::default(), last_sweep: now };
+        let latest = this.read_latest(store, this.oldest(now)..now).await?;
+
+        let share = Duration(FIRST_POLL_BUDGET.0 / (latest.len() as i64 + 1));
+        let overlap = share.clamp(USUAL_AGE, READ_OVERLAP);
+        for point in latest {
+            let resume = point.time.minus(now.since(since)).minus(overlap);
+            let earlier_until = point.time.min(since.minus(USUAL_AGE));
+            let series = Series { earlier_until, ..Series::new(&point, resume, now) };
+            this.series.insert(SeriesKey::of(&point), series);
+        }
+        Ok(this)
+    }
+
+    /// Makes a sweep, if one is due.
+    pub(super) async fn sweep(&mut self, store: &impl Store, now: Time) -> Result<(), PollError> {
+        let is_due = |interval| self.last_sweep.truncate(interval) != now.truncate(interval);
+        if !is_due(SWEEP_INTERVAL) {
+            return Ok(());
+        }
+        let oldest = self.oldest(now);
+        let end = after(self.usual_start(now));
+        let start = if is_due(SWEEP_DEPTH) { oldest } else { oldest.max(end.minus(SWEEP_DEPTH)) };
+
+        self.series.retain(|_, series| oldest <= series.newest);
+        for point in self.read_latest(store, after(start)..end).await? {
+            let new = || Series::new(&point, oldest, now);
+            let series = self.series.entry(SeriesKey::of(&point)).or_insert_with(new);
+            if series.newest < point.time {
+                series.active_at = now;
+            }
+        }
+        self.last_sweep = now;
+        Ok(())
+    }
+
+    async fn read_latest(
+        &self,
+        store: &impl Store,
+        times: Range<Time>,
+    ) -> Result<Vec<Arc<Point>>, PollError> {
+        let extent = Extent { times: &times, series: &[], only_latest: true };
+        match self.query(store, extent, self.limits.points).await {
+            Ok(points) => Ok(points),
+            Err(Interruption::TooMany { .. }) => Err(PollError::TooLarge),
+            Err(Interruption::Failed(error)) => Err(error),
+        }
+    }
+
+    /// Reads all points after the [`Series::resume`] of each series, and before `until`. They count
+    /// as read only after [`Measurement::advance`].
+    pub(super) async fn read(
+        &mut self,
+        store: &impl Store,
+        now: Time,
+        until: Time,
+        room: usize,
+    ) -> Result<Vec<Arc<Point>>, Interruption> {
+        if self.series.len() > self.limits.points {
+            return Err(Interruption::Failed(PollError::TooLarge));
+        }
+        let start = self.window_start(now);
+        let extent = Extent { times: &(after(start)..until), series: &[], only_latest: false };
+        let mut points = self.query(store, extent, room).await?;
+
+        // These series get queries of their own, whose points replace those from the window.
+        let mut separate = self.note_window(&points, start, now);
+        let overdue = self.series.iter().filter(|(_, series)| {
+            series.is_active(now) && series.resume.max(self.oldest(now)) < start
+        });
+        separate.extend(overdue.map(|(key, _)| *key));
+        points.retain(|point| !separate.contains(&SeriesKey::of(point)) && self.is_due(point));
+
+        for batch in self.batches(separate) {
+            let start = self.series[&batch[0]].resume.max(self.oldest(now));
+            let tags: Vec<_> = batch.iter().map(|key| self.series[key].tags.clone()).collect();
+            let extent =
+                Extent { times: &(after(start)..until), series: &tags, only_latest: false };
+            let mut found = self.query(store, extent, room - points.len()).await?;
+            // The query also returns the series that have further tags.
+            found.retain(|point| batch.contains(&SeriesKey::of(point)) && self.is_due(point));
+            points.append(&mut found);
+        }
+        Ok(points)
+    }
+
+    /// Notes the series in the window. Returns those with a point that has fewer fields than the
+    /// last one: a query may see only a part of a point that is being written.
+    fn note_window(
+        &mut self,
+        points: &[Arc<Point>],
+        start: Time,
+        now: Time,
+    ) -> FxHashSet<SeriesKey> {
+        let oldest = self.oldest(now);
+        let mut incomplete = FxHashSet::default();
+        for point in points {
+            let series = match self.series.entry(SeriesKey::of(point)) {
+                Entry::Occupied(known) => known.into_mut(),
+                Entry::Vacant(new) => {
+                    // A write whose points are late may begin before the window.
+                    let is_late = point.time < now.minus(INTERVAL).minus(INTERVAL);
+                    new.insert(Series::new(point, if is_late { oldest } else { start }, now))
+                }
+            };
+            if series.newest < point.time {
+                series.active_at = now;
+                if point.fields.len() < series.fields {
+                    incomplete.insert(SeriesKey::of(point));
+                }
+            }
+        }
+        incomplete
+    }
+
+    /// Divides series into queries. Each list begins with the series that is furthest behind.
+    fn batches(&self, keys: FxHashSet<SeriesKey>) -> Vec<Vec<SeriesKey>> {
+        let resume = |key: &SeriesKey| self.series[key].resume;
+        let mut keys = Vec::from_iter(keys);
+        keys.sort_by_key(resume);
+        let period = |key: &SeriesKey| resume(key).truncate(BATCH_SPREAD);
+        let periods = keys.chunk_by(|a, b| period(a) == period(b));
+        periods.flat_map(|keys| keys.chunks(BATCH_SERIES)).map(<[_]>::to_vec).collect()
+    }
+
+    async fn query(
+        &self,
+        store: &impl Store,
+        extent: Extent<'_>,
+        room: usize,
+    ) -> Result<Vec<Arc<Point>>, Interruption> {
+        if extent.times.is_empty() {
+            return Ok(Vec::new());
+        }
+        match store.read(self.name.as_ref(), extent, room).await {
+            Ok(points) if points.len() <= room => Ok(points),
+            Ok(_) => Err(Interruption::TooMany { from: extent.times.start }),
+            Err(error) => Err(Interruption::Failed(error)),
+        }
+    }
+
+    /// Moves the series past the points that were read, and adds those to `found`. If
+    /// `is_repeated`, the next poll returns the new ones again.
+    #[expect(clippy::iter_over_hash_type, reason = "the order does not matter")]
+    pub(super) fn advance(
+        &mut self,
+        points: Vec<Arc<Point>>,
+        now: Time,
+        is_repeated: bool,
+        found: &mut Found,
+    ) {
+        for series in self.series.values_mut() {
+            series.resume = series.newest;
+        }
+
+        for point in points {
+            let series = self.series.get_mut(&SeriesKey::of(&point)).expect("`read` has added it");
+            let is_new = series.newest < point.time;
+            if is_new {
+                series.newest = point.time;
+                series.fields = point.fields.len();
+                series.active_at = now;
+            }
+            if !is_repeated {
+                series.resume = series.newest;
+            }
+            if point.time <= series.earlier_until {
+                found.earlier.push(point);
+                continue;
+            }
+
+            if is_new {
+                series.found = match series.found {
+                    None => Some((now, Duration(0))),
+                    Some((last, _)) if last != now => Some((now, now.since(last))),
+                    same_poll => same_poll,
+                };
+                let (count, newest) = found.new.entry(point.name.clone()).or_default();
+                *count += 1;
+                *newest = point.time.max(*newest);
+            }
+            found.current.push(point);
+        }
+    }
+
+    #[expect(clippy::iter_over_hash_type, reason = "the order does not matter")]
+    pub(super) fn note_pushes(&mut self, pushes: &Pushes) {
+        for (key, push) in pushes {
+            if let Some(series) = self.series.get_mut(key) {
+                series.pushed = series.pushed.max(Some(push.newest));
+            }
+        }
+    }
+
+    /// See [`super::Cursor::unpushed_due`].
+    pub(super) fn unpushed_due(&self, is_wanted: impl Fn(&Str, &Tags) -> bool) -> Option<Time> {
+        let unpushed = self.series.values().filter(|series| !series.is_pushed());
+        let wanted = unpushed.filter(|series| is_wanted(&series.measurement, &series.tags));
+        wanted.filter_map(|series| series.found).map(|(at, pause)| at.plus(pause)).max()
+    }
+
+    fn is_due(&self, point: &Point) -> bool {
+        self.series[&SeriesKey::of(point)].resume < point.time
+    }
+
+    fn oldest(&self, now: Time) -> Time {
+        now.minus(self.limits.catch_up)
+    }
+
+    /// The time after which the window begins while most series are up to date.
+    fn usual_start(&self, now: Time) -> Time {
+        let newest = self.series.values().map(|series| series.newest).max();
+        let start = newest.map(|newest| newest.min(now).minus(self.limits.overlap));
+        start.map_or(self.oldest(now), |start| start.max(self.oldest(now)))
+    }
+
+    /// If most series are overdue, as after an outage, a longer window is cheaper than their
+    /// queries.
+    fn window_start(&self, now: Time) -> Time {
+        let usual = self.usual_start(now);
+        let active = self.series.values().filter(|series| series.is_active(now));
+        let mut starts: Vec<_> = active.map(|series| series.resume).collect();
+        if starts.len() <= BATCH_SERIES {
+            return usual;
+        }
+        let middle = starts.len() / 2;
+        let (_, median, _) = starts.select_nth_unstable(middle);
+        (*median).clamp(self.oldest(now), usual)
+    }
+}
+
+/// The first time after this one.
+fn after(time: Time) -> Time {
+    time.plus(Duration(1))
+}

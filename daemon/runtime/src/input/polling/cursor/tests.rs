@@ -1,0 +1,289 @@
+//! Polls of a store in virtual time. Whatever the writers do, a task that skips what it has had must
+//! get each point once, in order, and soon.
+
+use std::ops::Range;
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+
+use engine::SeriesKey;
+use futures::FutureExt as _;
+use model::{Hashes, Value};
+use parking_lot::Mutex;
+
+use super::*;
+use crate::input::ingest::polls::Push;
+
+const LIMITS: Limits = Limits {
+    overlap: Duration::from_secs(30),
+    catch_up: Duration::from_secs(3600),
+    points: 100_000,
+};
+
+fn at(second: i64) -> Time {
+    Time(0).plus(Duration::from_secs(86_400 + second))
+}
+
+fn point(host: &str, second: i64) -> Arc<Point> {
+    Arc::new(Point {
+        database: "d".into(),
+        retention_policy: "r".into(),
+        name: "m".into(),
+        tags: [("host".into(), host.into())].into_iter().collect(),
+        fields: [("a".into(), Value::Int(1)), ("b".into(), Value::Int(2))].into_iter().collect(),
+        time: at(second),
+        hashes: Hashes::default(),
+    })
+}
+
+fn host(point: &Point) -> Str {
+    point.tags.iter().map(|(_, host)| host.clone()).next().expect("it has a tag")
+}
+
+#[derive(Default)]
+struct Stored {
+    now: i64,
+    /// The points of each series, with the seconds at which they are stored.
+    series: Vec<Vec<(i64, Arc<Point>)>>,
+    /// The first query that finds a point with this time sees only one of its fields.
+    torn: Mutex<Option<Time>>,
+    queries: AtomicUsize,
+    points_read: AtomicUsize,
+}
+
+impl Store for Stored {
+    async fn read(
+        &self,
+        _: Option<&Str>,
+        extent: Extent<'_>,
+        limit: usize,
+    ) -> Result<Vec<Arc<Point>>, PollError> {
+        let mut found = Vec::new();
+        for series in &self.series {
+            if !extent.series.is_empty() && !extent.series.contains(&series[0].1.tags) {
+                continue;
+            }
+            let stored = series.iter().filter(|(stored, _)| *stored <= self.now);
+            let mut points =
+                stored.map(|(_, point)| point).filter(|point| extent.times.contains(&point.time));
+            if extent.only_latest {
+                found.extend(points.next_back().cloned());
+            } else {
+                found.extend(points.cloned());
+            }
+        }
+        found.truncate(limit + 1);
+
+        for point in &mut found {
+            if self.torn.lock().take_if(|time| *time == point.time).is_some() {
+                Arc::make_mut(point).fields = point.fields.iter().take(1).cloned().collect();
+            }
+        }
+        self.queries.fetch_add(1, Relaxed);
+        self.points_read.fetch_add(found.len(), Relaxed);
+        Ok(found)
+    }
+}
+
+struct Lab {
+    store: Stored,
+    cursor: Cursor,
+    /// The points that a new task has taken of each host, with the seconds of their polls.
+    taken: BTreeMap<Str, Vec<(i64, Arc<Point>)>>,
+}
+
+impl Lab {
+    /// Polling begins at second 0. The `steady` hosts flush every 10 s, each at its own moment.
+    fn new(steady: i64, limits: Limits) -> Self {
+        let cursor = Cursor::new(at(0), limits);
+        let mut lab = Self { store: Stored::default(), cursor, taken: BTreeMap::new() };
+        for n in 0..steady {
+            lab.add(&format!("steady{n}"), 0..2400, |second| second + 1 + n % 10);
+        }
+        lab
+    }
+
+    /// Adds a host with a point every 10 s. `stored` maps their times to those of their writes.
+    fn add(&mut self, host: &str, times: Range<i64>, stored: impl Fn(i64) -> i64) {
+        let points = times.step_by(10).map(|second| (stored(second), point(host, second)));
+        self.store.series.push(points.collect());
+    }
+
+    fn poll(&mut self, second: i64) -> Result<Vec<Found>, PollError> {
+        self.store.now = second;
+        let poll = async {
+            self.cursor.begin_poll(&self.store, [Some("m".into())].into(), at(second)).await?;
+            let mut parts = Vec::new();
+            while let Some(part) = self.cursor.next_part(&self.store).await? {
+                parts.push(part);
+            }
+            Ok(parts)
+        };
+        poll.now_or_never().expect("the store answers at once")
+    }
+
+    fn run(&mut self, seconds: Range<i64>) {
+        for second in seconds.step_by(10) {
+            let parts = self.poll(second).expect("it fits");
+            let points: Vec<_> = parts.into_iter().flat_map(|part| part.current).collect();
+            for point in points {
+                let taken = self.taken.entry(host(&point)).or_default();
+                if taken.last().is_none_or(|(_, last)| last.time < point.time) {
+                    taken.push((second, point));
+                }
+            }
+        }
+    }
+
+    /// Checks that the task has all points, and returns their longest wait in the store.
+    #[track_caller]
+    fn longest_delay(&self, case: &str) -> i64 {
+        let mut longest = 0;
+        for series in &self.store.series {
+            let taken = &self.taken[&host(&series[0].1)];
+            assert_eq!(taken.len(), series.len(), "{case}");
+            for ((stored, point), (polled, found)) in series.iter().zip(taken) {
+                assert_eq!(found, point, "{case}");
+                longest = longest.max(polled - stored);
+            }
+        }
+        longest
+    }
+}
+
+#[test]
+fn each_point_of_an_uneven_writer_is_found() {
+    type Case = (&'static str, i64, Range<i64>, fn(i64) -> i64, i64);
+    // The number of steady hosts, the times of the writer's points and writes, the longest delay.
+    let cases: [Case; 9] = [
+        ("a slow clock", 3, -200..2000, |time| time + 301, 60),
+        ("a very slow clock", 3, -2000..0, |time| time + 2101, 900),
+        ("a fast clock", 3, 100..2000, |time| time - 45, 55),
+        ("a flush every 60 s", 3, 0..2000, |time| time / 60 * 60 + 61, 10),
+        (
+            "a backlog in one write",
+            3,
+            0..2000,
+            |time| if (100..1500).contains(&time) { 1501 } else { time + 1 },
+            10,
+        ),
+        (
+            "a backlog bit by bit",
+            3,
+            0..2000,
+            |time| if (100..900).contains(&time) { 721 + time / 5 } else { time + 1 },
+            60,
+        ),
+        ("CloudWatch", 0, -600..1200, |time| time.div_euclid(300) * 300 + 901, 10),
+        (
+            "CloudWatch among other hosts",
+            3,
+            -600..1200,
+            |time| time.div_euclid(300) * 300 + 901,
+            60,
+        ),
+        ("a host that dies", 3, 0..500, |time| time + 1, 10),
+    ];
+    for (case, steady, times, stored, limit) in cases {
+        let mut lab = Lab::new(steady, LIMITS);
+        lab.add("uneven", times, stored);
+        lab.run(0..2500);
+        let delay = lab.longest_delay(case);
+        assert!(delay <= limit, "{case}: {delay} s");
+    }
+}
+
+#[test]
+fn a_slow_clock_has_points_in_each_poll() {
+    let mut lab = Lab::new(3, LIMITS);
+    lab.add("slow", -900..0, |time| time + 601);
+    lab.run(0..600);
+    let polls: Vec<_> = lab.taken["slow"].iter().map(|(second, _)| *second).collect();
+    assert_eq!(polls, (10..600).step_by(10).collect::<Vec<_>>());
+}
+
+#[test]
+fn steady_hosts_cost_one_query_for_each_poll_and_less_than_five_reads_of_each_point() {
+    let mut lab = Lab::new(150, LIMITS);
+    lab.add("dead", 0..50, |time| time + 1);
+    lab.run(5..305);
+    lab.store.queries.store(0, Relaxed);
+    lab.store.points_read.store(0, Relaxed);
+    lab.run(305..605);
+    assert_eq!(lab.store.queries.load(Relaxed), 30 + 5, "and a sweep each minute");
+    assert!(lab.store.points_read.load(Relaxed) < 5 * 30 * 150);
+}
+
+#[test]
+fn a_task_that_misses_one_poll_gets_its_points_with_the_next() {
+    for missed in (0..130).step_by(10) {
+        let mut lab = Lab::new(2, LIMITS);
+        lab.add("late", 0..600, |time| time / 60 * 60 + 61);
+        lab.run(0..missed);
+        lab.poll(missed).expect("it fits");
+        lab.run(missed + 10..2500);
+        assert!(lab.longest_delay(&format!("{missed}")) <= 20);
+    }
+}
+
+#[test]
+fn the_first_poll_has_the_past_only_for_tasks_that_know_its_series() {
+    let mut lab = Lab::new(0, LIMITS);
+    lab.add("old", -900..0, |time| time + 1);
+    let [found] = &lab.poll(0).expect("it fits")[..] else { panic!("it has one part") };
+    let times = |points: &[Arc<Point>]| points[0].time..=points[points.len() - 1].time;
+    assert_eq!(times(&found.earlier), at(-300)..=at(-30));
+    assert_eq!(times(&found.current), at(-20)..=at(-10));
+}
+
+#[test]
+fn the_points_of_an_outage_are_read_in_parts_that_fit() {
+    let mut lab = Lab::new(20, Limits { points: 300, ..LIMITS });
+    for n in 0..20 {
+        let back = 1505 + 2 * n;
+        lab.add(&format!("h{n}"), 0..2400, |time| {
+            if (100..back).contains(&time) { back } else { time + 1 }
+        });
+    }
+    lab.run(0..100);
+    lab.run(1500..2500);
+    lab.longest_delay("an outage");
+}
+
+#[test]
+fn a_fleet_that_does_not_fit_is_an_error() {
+    let mut lab = Lab::new(100, Limits { points: 150, ..LIMITS });
+    let error = (0..100).step_by(10).find_map(|second| lab.poll(second).err());
+    assert_eq!(error, Some(PollError::TooLarge));
+}
+
+#[test]
+fn a_point_that_is_being_written_is_read_again() {
+    let mut lab = Lab::new(2, LIMITS);
+    *lab.store.torn.lock() = Some(at(100));
+    lab.run(0..2500);
+    assert!(lab.longest_delay("a torn point") <= 10);
+}
+
+#[test]
+fn polls_are_needed_until_all_wanted_series_are_pushed() {
+    // The time of the last pushed point of each host, and when an unpushed one is due.
+    let cases = [
+        ([None, None], Some(300)),
+        ([Some(280), None], Some(300)),
+        ([Some(280), Some(100)], Some(300)),
+        ([Some(280), Some(270)], Some(60)),
+    ];
+    for (pushed, due) in cases {
+        let mut lab = Lab::new(2, LIMITS);
+        lab.add("dead", 0..50, |time| time + 1);
+        lab.add("unwanted", 0..300, |time| time + 1);
+        lab.run(0..300);
+        let push = |(host, newest): (&str, Option<i64>)| {
+            let push = Push { newest: at(newest?), arrived: at(290), is_unordered: false };
+            Some((SeriesKey::of(&point(host, 0)), push))
+        };
+        let pushes = ["steady0", "steady1"].into_iter().zip(pushed).filter_map(push);
+        lab.cursor.note_pushes(&pushes.collect());
+        let unwanted = &point("unwanted", 0).tags;
+        assert_eq!(lab.cursor.unpushed_due(|_, tags| tags != unwanted), due.map(at), "{pushed:?}");
+    }
+}
