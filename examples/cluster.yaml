@@ -1,6 +1,5 @@
-# Three members that an InfluxDB feeds. They log in to it with the keys of a Secret:
-#   kubectl create secret generic influxdb --from-literal=influxdb-user=kapacitor \
-#     --from-literal=influxdb-password=…
+# Three members that get their points from an InfluxDB of any version. Its token is in a Secret:
+#   kubectl create secret generic influxdb --from-literal=influxdb-token=…
 apiVersion: kapacitor.dev/v1alpha1
 kind: KapacitorCluster
 metadata:

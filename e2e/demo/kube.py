@@ -182,8 +182,7 @@ def begin_influxdb(image):
         'secret',
         'generic',
         'influxdb',
-        '--from-literal=influxdb-user=kapacitor',
-        '--from-literal=influxdb-password=demo',
+        '--from-literal=influxdb-token=TOKEN',
     )
 
 
