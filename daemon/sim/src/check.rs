@@ -4,7 +4,8 @@
 //! - `lost`: a true event that a member has stored is delivered, unless a newer event with its id
 //!   was.
 //! - `level`: a minute after the last fault, each handler has the level that follows from the data.
-//! - `false`, `missed`: exactly those levels arrive that follow from the data.
+//! - `false`, `missed`: exactly those levels arrive that follow from the data. For a `deadman`,
+//!   `beats.rs` says which those are.
 //! - `twice`, `order`: each event arrives once, and events with the same id arrive in order.
 //! - `late`: an event arrives within 3 s, or within 35 s in a fault.
 //! - `quiet`, `total`: a minute after each fault, all tasks run, and have handled each point
@@ -21,6 +22,7 @@
 mod agree;
 mod alerts;
 mod case;
+mod deadman;
 mod deliver;
 mod excuses;
 mod limits;
@@ -122,6 +124,7 @@ impl World {
         self.checks.checked.add("lost", self.observed.events.len() as u64);
         let mut cases = deliver::cases(&self.observed);
         cases.extend(alerts::cases(&self.observed));
+        cases.extend(deadman::cases(&self.observed, self.now));
         cases.sort_by_key(|case| case.at);
         self.judge(cases);
     }

@@ -2,7 +2,7 @@
 //! virtual network with virtual clocks, disks and InfluxDB, under faults, and are checked against
 //! the invariants in `check.rs`. Members compute their events from the writes of `fleet.rs`, by the
 //! TICKscript in `rules.rs`. They are judged by the events that follow from the data, which
-//! `truth.rs` computes.
+//! `truth.rs` computes, and a `deadman` by the specification in `beats.rs`.
 //!
 //! This is a library for tests and for the program `simulate`. Start with [`World`]. `chaos.rs`
 //! runs random faults from a seed, and `scenario.rs` plays the transcripts in `scenarios/`.
@@ -10,6 +10,7 @@
 //! Invariant: the same seed gives the same trace on every platform.
 
 mod agenda;
+mod beats;
 mod chaos;
 mod check;
 mod counts;

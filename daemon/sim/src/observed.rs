@@ -7,8 +7,10 @@ use std::time::Duration;
 use alert::{Body, Level};
 use model::Str;
 
+use crate::beats::Beats;
 use crate::chaos::FaultKind;
 use crate::node::{EPOCH, since_start};
+use crate::rules::{DEADMAN_INTERVAL, DEADMAN_TOPIC};
 
 /// Identifies an event as users see it.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -39,6 +41,10 @@ impl EventName {
     /// Its event time, since the start of the simulation.
     pub(crate) fn time(&self) -> Duration {
         since_start(self.at)
+    }
+
+    pub(crate) fn is_deadman(&self) -> bool {
+        &*self.topic == DEADMAN_TOPIC
     }
 
     pub(crate) fn has_id_of(&self, other: &Self) -> bool {
@@ -77,6 +83,9 @@ pub struct EventHistory {
     pub handlers: Vec<Str>,
     /// Attempts that the receiver accepted or finally refused, by handler, oldest first.
     pub arrivals: BTreeMap<Str, Vec<(Duration, usize)>>,
+    /// The true ends of the intervals for which a `deadman` has raised it. There are several only
+    /// if clocks differ.
+    pub(crate) intervals: BTreeSet<Duration>,
     /// The arrivals that were refusals.
     pub(crate) refusals: BTreeSet<(Duration, usize)>,
     /// The only disk that held the event was lost.
@@ -118,16 +127,15 @@ pub struct Observed {
     pub(crate) lost_disks: Vec<(Duration, usize)>,
     /// When writers sent several batches at once, which can overtake each other, and their hosts.
     pub(crate) bursts: Vec<(Duration, usize)>,
-    /// When InfluxDB answered the read of a task, and its id.
-    pub(crate) reads: Vec<(Duration, Str)>,
     /// The times at which tasks were saved.
     pub(crate) saved: Vec<Duration>,
     /// The last time at which a task started with neither a copy nor its previous version.
     /// If that was in a partition, this is its end: only then do all writers reach the task.
     pub(crate) loaded: Duration,
     /// The events that follow from the data, and when each is *due*: a member that gets each write
-    /// at once can raise it then.
+    /// at once can raise it then. Those of a `deadman` follow from `beats` instead.
     pub(crate) expected: BTreeMap<EventName, Duration>,
+    pub(crate) beats: Beats,
 }
 
 impl Observed {
@@ -152,7 +160,7 @@ impl Observed {
     }
 
     /// The last event that the data gives for the id of this one, up to its time.
-    pub(crate) fn last_expected(&self, name: &EventName) -> Option<&EventName> {
+    fn last_expected(&self, name: &EventName) -> Option<&EventName> {
         let end = EventName { occurrence: u32::MAX, ..name.clone() };
         let (last, _) = self.expected.range(..end).next_back()?;
         last.has_id_of(name).then_some(last)
@@ -160,6 +168,27 @@ impl Observed {
 
     /// True if the data gives another level at the time of an event.
     pub(crate) fn is_false(&self, name: &EventName) -> bool {
+        if name.is_deadman() {
+            return self.true_intervals(name).next().is_none();
+        }
         name.level != self.last_expected(name).map_or(Level::Ok, |last| last.level)
+    }
+
+    /// True if the data gives a reason to raise this event. For a `deadman`, its level may begin
+    /// with its interval.
+    pub(crate) fn is_expected(&self, name: &EventName) -> bool {
+        if name.is_deadman() {
+            return self.true_intervals(name).any(|end| {
+                let previous = end.saturating_sub(DEADMAN_INTERVAL);
+                self.beats.due_level(&name.id, previous) != Some(name.level)
+            });
+        }
+        self.expected.contains_key(name)
+    }
+
+    /// The [`EventHistory::intervals`] for which the level of an event is right.
+    fn true_intervals(&self, name: &EventName) -> impl Iterator<Item = Duration> {
+        let ends = self.events.get(name).into_iter().flat_map(|event| &event.intervals).copied();
+        ends.filter(|end| self.beats.level(&name.id, *end).is_none_or(|level| level == name.level))
     }
 }

@@ -1,7 +1,7 @@
 //! The events that follow from the data. This computes the rules of `rules.rs` without the engine,
-//! from each sample once, in the order of its time.
+//! from each sample once, in the order of its time. `beats.rs` has the `deadman`.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use alert::Level;
@@ -11,7 +11,7 @@ use crate::fleet::Batch;
 use crate::host::{COLLECT_INTERVAL, HOSTS, Sample, rack_of};
 use crate::node::true_time;
 use crate::observed::EventName;
-use crate::rules::{DEADMAN_TOPIC, DELETED_TOPIC, EDITED_TOPIC, RACK_TOPIC};
+use crate::rules::{DELETED_TOPIC, EDITED_TOPIC, RACK_TOPIC};
 
 /// The number of samples of a host in a full window.
 const WINDOW: usize = 3;
@@ -24,10 +24,6 @@ pub(crate) struct Truth {
     hosts: [History; HOSTS],
     /// By topic and id.
     levels: BTreeMap<(Str, Str), Level>,
-    /// The ids and the ends of the intervals in which a `deadman` has counted only repeated points.
-    pub(crate) only_repeats: BTreeSet<(Str, Duration)>,
-    /// The ids of a `deadman`, and the times at which it was given repeated points.
-    pub(crate) repeats: BTreeSet<(Str, Duration)>,
     /// The events that the caller has yet to take, and when each is due.
     pub(crate) events: Vec<(EventName, Duration)>,
 }
@@ -40,11 +36,6 @@ struct History {
     accepted: Vec<Duration>,
     /// The time of the last sample.
     newest: Duration,
-    beats: usize,
-    /// The beats at the end of the last interval of the `deadman`.
-    counted: usize,
-    /// A beat has come since then that was no repeat.
-    has_new_beat: bool,
 }
 
 impl History {
@@ -65,15 +56,7 @@ impl Truth {
     pub(crate) fn new(task: Str, inline_topic: Option<Str>) -> Self {
         let cpu_topics = inline_topic.into_iter().chain(["cpu".into()]).collect();
         let hosts = std::array::from_fn(|_| History::default());
-        Self {
-            task,
-            cpu_topics,
-            hosts,
-            levels: BTreeMap::new(),
-            only_repeats: BTreeSet::new(),
-            repeats: BTreeSet::new(),
-            events: Vec::new(),
-        }
+        Self { task, cpu_topics, hosts, levels: BTreeMap::new(), events: Vec::new() }
     }
 
     /// InfluxDB or a member has accepted a batch. It begins at or before the host's next sample.
@@ -81,33 +64,13 @@ impl Truth {
         for collection in &batch.collections {
             let sample = collection.samples[&self.task];
             let history = &mut self.hosts[batch.host];
-            // A `deadman` counts points when they arrive.
-            history.beats += usize::from(sample.has_beat);
             if history.newest < collection.time {
                 history.newest = collection.time;
-                history.has_new_beat |= sample.has_beat;
                 history.samples.push(sample);
                 history.accepted.push(now);
                 self.judge_host(now, batch.host);
                 self.judge_rack(now, batch.host);
-            } else if sample.has_beat {
-                self.repeats.insert((format!("{}-h{}", self.task, batch.host).into(), now));
             }
-        }
-    }
-
-    /// Ends an interval of the `deadman`.
-    pub(crate) fn count_beats(&mut self, now: Duration) {
-        for host in 0..HOSTS {
-            let history = &mut self.hosts[host];
-            let is_silent = history.counted > 0 && history.counted == history.beats;
-            let id: Str = format!("{}-h{host}", self.task).into();
-            if history.counted < history.beats && !history.has_new_beat {
-                self.only_repeats.insert((id.clone(), now));
-            }
-            history.counted = history.beats;
-            history.has_new_beat = false;
-            self.set_level(DEADMAN_TOPIC, &Subject { id, time: now, due: now }, is_silent);
         }
     }
 

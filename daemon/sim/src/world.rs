@@ -106,8 +106,6 @@ pub(crate) enum Happening {
     Flush(usize),
     /// A request arrives that its writer has given up.
     Abandoned(Arc<Batch>),
-    /// An interval of the `deadman` ends.
-    CountBeats,
     /// A write arrives at a host.
     Write(usize, Write),
     /// The shutdown timeout has expired.
@@ -399,7 +397,6 @@ impl World {
             Happening::Abandoned(batch) => {
                 self.post(&batch);
             }
-            Happening::CountBeats => self.count_beats(),
             Happening::Write(n, write) => {
                 if !self.network.offline.contains(&n) {
                     self.work(n, Job::Write(write));

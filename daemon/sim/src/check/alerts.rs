@@ -6,7 +6,7 @@ use std::time::Duration;
 use alert::Level;
 
 use super::case::{Case, Deviation};
-use super::{PROMPT, RECOVERY};
+use super::{PROMPT, RECOVERY, deadman};
 use crate::host::HOSTS;
 use crate::node::{since_start, true_time};
 use crate::observed::{EventHistory, EventName, Observed};
@@ -27,21 +27,28 @@ pub(super) fn cases(observed: &Observed) -> Vec<Case> {
         }
     }
     for (name, &due) in observed.expected.iter().filter(|(name, _)| &*name.topic != DELETED_TOPIC) {
-        let is_in_fault = (observed.faults.iter())
-            .any(|fault| fault.from <= due + PROMPT && due.saturating_sub(fault.to) < RECOVERY);
-        let limit = if is_in_fault { PROMPT_IN_FAULT } else { PROMPT };
         match arrival_of(observed, name) {
             Err(deviation) => cases.push(Case::new(deviation, name, due)),
-            Ok(Some(arrival @ (at, _))) if at > due + limit => {
-                cases.push(Case {
-                    arrivals: vec![arrival],
-                    ..Case::new(Deviation::Late, name, due)
-                });
-            }
-            Ok(_) => {}
+            Ok(Some(arrival)) => cases.extend(late(observed, name, due, arrival)),
+            Ok(None) => {}
         }
     }
     cases
+}
+
+/// Returns a case if an event arrived too long after it was due.
+pub(super) fn late(
+    observed: &Observed,
+    name: &EventName,
+    due: Duration,
+    arrival: (Duration, usize),
+) -> Option<Case> {
+    let is_in_fault = (observed.faults.iter())
+        .any(|fault| fault.from <= due + PROMPT && due.saturating_sub(fault.to) < RECOVERY);
+    let limit = if is_in_fault { PROMPT_IN_FAULT } else { PROMPT };
+    let (at, _) = arrival;
+    (at > due + limit)
+        .then(|| Case { arrivals: vec![arrival], ..Case::new(Deviation::Late, name, due) })
 }
 
 /// Returns when the receiver learned of an expected event, or `None` if it had that level already.
@@ -73,7 +80,8 @@ fn arrival_of(
 }
 
 impl World {
-    /// Returns an event with the right level for each id that has had it for this long.
+    /// Returns an event with the right level for each id that has had it for this long, except
+    /// those of a `deadman`.
     pub(super) fn right_levels(&self, unchanged_for: Duration) -> Vec<EventName> {
         let Observed { events, expected, .. } = &self.observed;
         let seen = events.keys().map(|name| (name, Level::Ok, Duration::ZERO));
@@ -83,7 +91,7 @@ impl World {
             last.insert((&name.topic, &name.id), (EventName { level, ..name.clone() }, due));
         }
         last.retain(|_, (name, due)| {
-            &*name.topic != DELETED_TOPIC && *due + unchanged_for < self.now
+            &*name.topic != DELETED_TOPIC && !name.is_deadman() && *due + unchanged_for < self.now
         });
         last.into_values().map(|(name, _)| name).collect()
     }
@@ -91,7 +99,9 @@ impl World {
     /// Checks that the last level that each handler got is the one that follows from the data.
     pub(crate) fn check_levels(&mut self) {
         let mut cases = Vec::new();
-        for right in self.right_levels(PROMPT) {
+        let mut levels = self.right_levels(PROMPT);
+        levels.extend(deadman::right_levels(&self.observed, self.now));
+        for right in levels {
             let mut last = BTreeMap::new();
             for (name, event) in self.observed.of_id(&right) {
                 for (handler, arrivals) in &event.arrivals {

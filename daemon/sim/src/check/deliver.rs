@@ -20,12 +20,14 @@ pub(super) fn cases(observed: &Observed) -> Vec<Case> {
     for queue in queues.values_mut() {
         queue.sort();
         for (&(previous, _, before), &(arrival, first, name)) in queue.iter().zip(&queue[1..]) {
-            let is_no_news = name.level == before.level && !observed.expected.contains_key(name);
+            let is_no_news = name.level == before.level && !observed.is_expected(name);
+            // The time of an event from a clock that is ahead says nothing about its order.
+            let is_overtaken = name.at < before.at && before.time() <= previous.0;
             let (deviation, earlier) = if arrival != first {
                 (Deviation::Twice, first)
             } else if is_no_news {
                 (Deviation::Twice, previous)
-            } else if name.at < before.at && observed.expected.contains_key(before) {
+            } else if is_overtaken && observed.is_expected(before) {
                 (Deviation::Order, previous)
             } else {
                 continue;

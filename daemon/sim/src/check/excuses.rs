@@ -11,15 +11,12 @@ use super::case::Deviation::{
 };
 use crate::chaos::FaultKind::{
     self, Clock, ClockFarBehind, Edit, Influxdb, Kill, LateData, LostData, LostDisk, Offline,
-    OldDisk, Overflow, Partition, Pause, Power, Receiver, RepeatedData, Subscriptions, Tcp,
-    Throttle, Upgrade,
+    OldDisk, Overflow, Partition, Pause, Power, Receiver, Subscriptions, Tcp, Throttle, Upgrade,
 };
 use crate::host::{COLLECT_INTERVAL, rack_of};
-use crate::node::true_time;
-use crate::observed::{EventName, Fault};
-use crate::rules::{DEADMAN_INTERVAL, DEADMAN_TOPIC, EDITED_TOPIC, RACK_TOPIC};
+use crate::observed::Fault;
+use crate::rules::{DEADMAN_INTERVAL, EDITED_TOPIC, RACK_TOPIC};
 use crate::world::{PLACEMENT_DELAY, SNAPSHOT_INTERVAL, World};
-use crate::write::MAX_DATA_LAG;
 
 /// An event is delivered and reported to the other members within this time after it is due.
 const IN_FLIGHT: Duration = Duration::from_secs(2);
@@ -68,22 +65,13 @@ const EXCUSES: &[Excuse] = &[
         faults: &[LostData, LateData],
         applies: is_false_at_faulty_host,
     },
-    // A `deadman` counts points when they arrive, by the clock of its member. InfluxDB does not
-    // know that time (rare-cases.md).
+    // Members whose clocks differ give the same change of a `deadman` different times
+    // (rare-cases.md).
     Excuse {
-        name: "deadman-by-arrival",
-        faults: &[Power, Subscriptions, Influxdb, Overflow, Upgrade, RepeatedData, Clock],
-        applies: |case, _, _| &*case.name.topic == DEADMAN_TOPIC,
+        name: "deadman-by-other-clock",
+        faults: &[Clock],
+        applies: |case, _, _| case.name.is_deadman() && matches!(case.deviation, Twice | Order),
     },
-    // If all members of a task were cut off, one reads the last seconds from InfluxDB. A `deadman`
-    // counts those points at their own times (rare-cases.md).
-    Excuse {
-        name: "deadman-by-read",
-        faults: &[Partition, Tcp, Offline, Pause, Throttle],
-        applies: counts_read_points,
-    },
-    // Members agree on the time of a write, but not on that of its repeat (rare-cases.md).
-    Excuse { name: "deadman-by-late-repeat", faults: &[LateData], applies: counts_late_repeat },
     // Only changes of level are sent for a gap (changes-and-gaps.md).
     Excuse {
         name: "repeat-in-gap",
@@ -96,10 +84,22 @@ const EXCUSES: &[Excuse] = &[
         faults: &[Influxdb],
         applies: |case, _, _| &*case.name.topic == RACK_TOPIC,
     },
-    // Without InfluxDB, no member may have all points (faults.md).
+    // Without InfluxDB, points that all members have lost stay lost. But they know of that, so no
+    // `deadman` may take it for silence (faults.md).
     Excuse {
         name: "no-influxdb",
-        faults: &[Power, Overflow, Partition, Tcp],
+        faults: &[Power, Overflow],
+        applies: |case, _, world| {
+            let is_false_page = case.name.is_deadman()
+                && case.deviation == False
+                && case.name.level != alert::Level::Ok;
+            !world.settings.has_influxdb() && !is_false_page && may_follow_from_lost_points(case)
+        },
+    },
+    // Each side of a partition gets only a part of the writes to `/cluster` (rare-cases.md).
+    Excuse {
+        name: "split-writes",
+        faults: &[Partition, Tcp],
         applies: |case, fault, world| {
             // A third member that runs the task gets the writes of both ends of a cut connection.
             let has_witness =
@@ -164,8 +164,6 @@ pub(super) fn excuse(world: &World, case: &Case) -> Option<&'static str> {
         Lost | Missed if came_with_other_time(world, case) => Some("deadman-by-other-clock"),
         Lost => excuse_loss(world, case),
         Level | Report => excuse_level(world, case),
-        // After a copy or a read, a task skips a write that its state includes (REPLICA.md).
-        _ if counts_only_repeats(world, case) => Some("deadman-by-repeat"),
         // The same alert has come from a clock that was ahead, and that time has yet to come
         // (rare-cases.md).
         Twice if follows_the_future(world, case) => Some("time-ahead"),
@@ -233,18 +231,17 @@ fn follows_the_future(world: &World, case: &Case) -> bool {
 
 fn affects(world: &World, fault: &Fault, case: &Case) -> bool {
     let mut began = case.name.time().min(case.at);
-    if &*case.name.topic == DEADMAN_TOPIC {
+    if case.name.is_deadman() {
         // A `deadman` that loses its state knows a silent host again only after two counts.
-        let at = true_time(began.saturating_sub(DEADMAN_INTERVAL)).0 - 1;
-        let last = world.observed.last_expected(&EventName { at, ..case.name.clone() });
-        began = last.filter(|last| last.level != alert::Level::Ok).map_or(began, EventName::time);
+        let earlier = began.saturating_sub(2 * DEADMAN_INTERVAL);
+        began = world.observed.beats.silent_since(&case.name.id, earlier).unwrap_or(began);
     }
     if case.deviation == Twice && case.name.level == alert::Level::Ok {
         // Members that have raised a false alert can end it at different points.
         let names = world.observed.of_id(&case.name).map(|(name, _)| name);
         let earlier = names.filter(|name| name.at < case.name.at && name.level != alert::Level::Ok);
         if let Some(alert) = earlier.max_by_key(|name| name.at)
-            && world.observed.last_expected(alert) != Some(alert)
+            && !world.observed.is_expected(alert)
         {
             began = began.min(alert.time());
         }
@@ -252,42 +249,10 @@ fn affects(world: &World, fault: &Fault, case: &Case) -> bool {
     fault.from <= case.at + IN_FLIGHT && began.saturating_sub(fault.to) <= AFTERMATH
 }
 
-/// True if a repeated write was the only sign of life in this interval or the one before.
-fn counts_only_repeats(world: &World, case: &Case) -> bool {
-    let name = &case.name;
-    let ends = (name.id.clone(), name.time().saturating_sub(DEADMAN_INTERVAL))
-        ..=(name.id.clone(), name.time());
-    let mut truths = world.data.iter().flat_map(|data| data.truths.values());
-    &*name.topic == DEADMAN_TOPIC
-        && truths.any(|truth| truth.only_repeats.range(ends.clone()).next().is_some())
-}
-
-/// True if the host of a `deadman` alert has just repeated a write, which one member got late.
-fn counts_late_repeat(case: &Case, fault: &Fault, world: &World) -> bool {
-    let name = &case.name;
-    let earliest = name.time().saturating_sub(MAX_DATA_LAG + 2 * DEADMAN_INTERVAL);
-    let times = earliest.max(fault.from)..=name.time().min(fault.to);
-    let truths = world.data.iter().flat_map(|data| data.truths.values());
-    let mut repeats = truths.flat_map(|truth| &truth.repeats);
-    &*name.topic == DEADMAN_TOPIC
-        && matches!(case.deviation, Twice | False)
-        && repeats.any(|(id, at)| *id == name.id && times.contains(at))
-}
-
-/// True if the task of a `deadman` alert has read from InfluxDB at about the alert's time.
-fn counts_read_points(case: &Case, _: &Fault, world: &World) -> bool {
-    let name = &case.name;
-    &*name.topic == DEADMAN_TOPIC
-        && world.observed.reads.iter().any(|(at, task)| {
-            name.id.starts_with(&format!("{task}-"))
-                && at.abs_diff(name.time()) < 2 * DEADMAN_INTERVAL
-        })
-}
-
 /// True if the level of a `deadman` arrived when it was due, in an event with a distant time.
 fn came_with_other_time(world: &World, case: &Case) -> bool {
     let name = &case.name;
-    &*name.topic == DEADMAN_TOPIC
+    name.is_deadman()
         && world.observed.of_id(name).any(|(other, event)| {
             other.level == name.level
                 && Duration::from_nanos(other.at.abs_diff(name.at)) > RECOVERY
@@ -317,7 +282,7 @@ fn excuse_level(world: &World, case: &Case) -> Option<&'static str> {
         return Some("disk-lost");
     }
     // A `deadman` that has lost its state does not know the hosts that stay silent (LEVELS.md).
-    let is_silent = &*case.name.topic == DEADMAN_TOPIC && case.name.level != alert::Level::Ok;
+    let is_silent = case.name.is_deadman() && case.name.level != alert::Level::Ok;
     (is_silent && case.name.time() <= observed.loaded + 2 * DEADMAN_INTERVAL)
         .then_some("unknown-host")
 }

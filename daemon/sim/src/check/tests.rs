@@ -1,5 +1,7 @@
 //! Each check reports a planted violation, and nothing without it.
 
+mod deadman;
+
 use std::collections::BTreeSet;
 use std::time::Duration;
 
@@ -110,50 +112,6 @@ fn a_wrong_level_counts_only_if_the_receiver_has_accepted_it() {
     }
 }
 
-/// A world whose data gives CRITICAL at 50 s, during a fault. Nothing has arrived.
-fn world_that_misses(topic: &str, kind: FaultKind) -> (World, EventName) {
-    let mut world = World::new(1, 0, Settings::default());
-    let missed = EventName::critical(topic, "t0-h0", true_time(50 * SECOND).0);
-    world.observed.expected.insert(missed.clone(), 50 * SECOND);
-    world.observed.faults.push(Fault { kind, host: 0, from: 40 * SECOND, to: 51 * SECOND });
-    (world, missed)
-}
-
-#[test]
-fn a_read_excuses_only_the_deadman_of_its_task_and_at_its_time() {
-    let cases = [
-        (DEADMAN_TOPIC, "t0", 52, true),
-        (DEADMAN_TOPIC, "t1", 52, false),
-        (DEADMAN_TOPIC, "t0", 13, false),
-        ("errors", "t0", 52, false),
-    ];
-    for (topic, task, at, is_excused) in cases {
-        let (mut world, _) = world_that_misses(topic, FaultKind::Partition);
-        world.observed.reads.push((at * SECOND, task.into()));
-        world.check_events();
-        assert_eq!(world.checks.violations.is_empty(), is_excused, "{topic}, {task} reads at {at}");
-    }
-}
-
-#[test]
-fn a_clock_that_is_far_behind_excuses_a_missed_deadman_only_if_its_level_arrived() {
-    let cases = [(Level::Critical, 50, true), (Level::Critical, 70, false), (Level::Ok, 50, false)];
-    for (level, arrived, is_excused) in cases {
-        let (mut world, missed) = world_that_misses(DEADMAN_TOPIC, FaultKind::ClockFarBehind);
-        let earlier = |hours: i64, level| EventName {
-            at: missed.at - hours * 3_600_000_000_000,
-            level,
-            ..missed.clone()
-        };
-        for (name, at) in [(earlier(1, Level::Ok), 10), (earlier(2, level), arrived)] {
-            world.observed.event(&name).arrivals.insert("h".into(), vec![(at * SECOND, 0)]);
-        }
-        world.check_events();
-        let is_missed = world.checks.violations.iter().any(|found| found.invariant == "missed");
-        assert_eq!(!is_missed, is_excused, "{level} at {arrived}");
-    }
-}
-
 #[test]
 fn members_that_differ_after_the_calm_period_are_reported() {
     let mut world = World::formed(1, 2, Settings::default());
@@ -221,7 +179,13 @@ fn without_faults_every_event_arrives_once_in_order_and_promptly() {
         let world = ChaosRun::run(members as u64, &plan(members, Vec::new())).world;
         assert_eq!(world.checks.violations, [], "{members} members");
         assert!(world.observed.events.len() > 200);
-        assert!(world.observed.events.keys().eq(world.observed.expected.keys()));
+        let (deadman, others): (Vec<_>, Vec<_>) =
+            world.observed.events.keys().partition(|name| name.is_deadman());
+        assert!(others.into_iter().eq(world.observed.expected.keys()));
+        // Healthy members also agree on the intervals for which both levels would be right.
+        for of_host in deadman.chunk_by(|a, b| a.has_id_of(b)) {
+            assert!(of_host.is_sorted_by(|a, b| a.at < b.at && a.level != b.level), "{of_host:?}");
+        }
     }
 }
 

@@ -16,7 +16,6 @@ use crate::network::random_below;
 use crate::node::until_multiple;
 use crate::rules::DEADMAN_INTERVAL;
 use crate::runner::Job;
-use crate::truth::Truth;
 use crate::write::{Inflow, Write};
 
 /// A write is repeated within this time.
@@ -59,7 +58,8 @@ impl World {
                 return false;
             }
             self.influxdb.write(batch);
-            let write = self.accept(batch.clone(), WriteKind::Subscription);
+            self.accept(batch);
+            let write = Write { kind: WriteKind::Subscription, batch: batch.clone() };
             (0..self.nodes.len()).for_each(|n| self.send_write(n, &write));
             return true;
         }
@@ -85,7 +85,8 @@ impl World {
         let contact = &self.nodes[n].runner.log.contact;
         others.retain(|callee| callee.is_up || contact.may_be_up(callee.member));
         self.network.counts.add("request-forwarded", 1);
-        let write = self.accept(batch, WriteKind::Cluster);
+        self.accept(&batch);
+        let write = Write { kind: WriteKind::Cluster, batch };
         for callee in others {
             if let Some(other) = self.host_of(callee.member)
                 && self.network.connects(n, other)
@@ -97,22 +98,13 @@ impl World {
         self.ingest(n, &write);
     }
 
-    fn accept(&mut self, batch: Arc<Batch>, kind: WriteKind) -> Write {
-        self.update_truths(|truth, now| truth.handle_batch(now, &batch));
-        Write { kind, batch }
-    }
-
-    pub(super) fn count_beats(&mut self) {
-        self.schedule(until_multiple(self.now, DEADMAN_INTERVAL), Happening::CountBeats);
-        self.update_truths(Truth::count_beats);
-    }
-
-    /// Records the events that follow from an update of the truth about each task.
-    fn update_truths(&mut self, update: impl Fn(&mut Truth, Duration)) {
+    /// Records what follows from a batch that InfluxDB or a member has accepted.
+    fn accept(&mut self, batch: &Batch) {
         let now = self.now;
+        self.observed.beats.note_batch(now, batch);
         let mut events = Vec::new();
         for truth in self.data_mut().truths.values_mut() {
-            update(truth, now);
+            truth.handle_batch(now, batch);
             events.append(&mut truth.events);
         }
         for (name, due) in events {
@@ -122,8 +114,11 @@ impl World {
     }
 
     fn send_write(&mut self, n: usize, write: &Write) {
-        // A `deadman` counts by arrival, so its truth needs each write to fall into one interval.
-        let spread = self.settings.spread.min(until_multiple(self.now, DEADMAN_INTERVAL));
+        // No `deadman` can count a write that is still on its way. So a healthy one arrives within
+        // the same interval, also by the clock of this member.
+        let wall = Duration::from_nanos(self.nodes[n].wall(self.now).0.unsigned_abs());
+        let rests = [self.now, wall].map(|now| until_multiple(now, DEADMAN_INTERVAL));
+        let spread = rests.into_iter().fold(self.settings.spread, Duration::min);
         let mut delay = random_below(&mut self.rng, spread);
         let mut count = |name| self.network.counts.add(name, 1);
         match self.nodes[n].inflow {

@@ -13,8 +13,9 @@ use rpc::{ClusterState, Frame, Header, Request};
 
 use super::tasks::{FIRST_VERSION, HAND_OVER_TIMEOUT};
 use super::{Happening, UnsavedEvent, World, addresses, member_id, new_cluster};
-use crate::node::Backup;
+use crate::node::{Backup, since_start};
 use crate::observed::EventName;
+use crate::rules::DEADMAN_INTERVAL;
 use crate::runner::Runner;
 
 /// A handler that is defined and deleted while its topic has events. Its deliveries are not
@@ -171,6 +172,7 @@ impl World {
         if taken(self) == before {
             return;
         }
+        self.note_interval(n, &name);
         let seen = self.observed.event(&name);
         seen.raised.get_or_insert((self.now, n));
         let node = &self.nodes[n];
@@ -203,7 +205,18 @@ impl World {
         let name = EventName::from(&Event::new(correction.topic.clone(), correction.body.clone()));
         self.say(|| format!("m{n} proposes the correction {name}"));
         self.observed.event(&name).raised.get_or_insert((self.now, n));
+        self.note_interval(n, &name);
         self.input(n, Input::Correct(correction));
+    }
+
+    /// Records which interval an event of a `deadman` is about. Its member's clock may be wrong.
+    fn note_interval(&mut self, n: usize, name: &EventName) {
+        if name.is_deadman() {
+            let node = &self.nodes[n];
+            let time = name.at.min(node.wall(self.now).0);
+            let end = time - time % DEADMAN_INTERVAL.as_nanos() as i64;
+            self.observed.event(name).intervals.insert(since_start(end - node.skew));
+        }
     }
 
     /// Sends forged messages in the name of another member, and ignores the response.

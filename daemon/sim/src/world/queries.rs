@@ -52,9 +52,6 @@ impl World {
         }
         let influxdb = self.reach_influxdb(n);
         let rest = influxdb.map(|influxdb| open.unwrap_or_else(|| influxdb.read(id, read)));
-        if rest.is_some() {
-            self.observed.reads.push((self.now, id.clone()));
-        }
         let task = self.task_mut(n, id);
         let slice = match rest {
             None => Slice::Failed("InfluxDB does not answer".to_owned()),

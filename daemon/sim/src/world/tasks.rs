@@ -75,7 +75,6 @@ impl World {
             let inline = task.handlers().into_iter().next().map(|(topic, _)| topic);
             self.data_mut().truths.insert(id.clone(), Truth::new(id, inline));
         }
-        self.count_beats();
         for host in 0..HOSTS {
             let phase = random_below(&mut self.rng, FLUSH_INTERVAL.start);
             self.agenda.add(first + phase, Happening::Flush(host));

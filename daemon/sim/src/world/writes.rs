@@ -19,6 +19,7 @@ const WAKE_TIME: Duration = Duration::from_millis(2);
 impl World {
     /// Logs a write and passes it to the tasks.
     pub(super) fn ingest(&mut self, n: usize, write: &Write) {
+        self.observed.beats.note_batch(self.now, &write.batch);
         let now = Instant::from(self.moment(n));
         let node = &mut self.nodes[n];
         let times = write.batch.collections.iter().map(|collection| collection.time);
@@ -44,6 +45,9 @@ impl World {
         let now = Instant::from(self.moment(n));
         let node = &mut self.nodes[n];
         let Some(member) = &node.member else { return };
+        for task in node.runner.tasks.keys() {
+            self.observed.beats.note_running(self.now, task);
+        }
         let requests = node.runner.log.tick(now);
         let found = member.others();
         let peer = |other: &Callee| Peer { id: other.member, is_up: other.is_up };

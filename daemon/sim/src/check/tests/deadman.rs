@@ -1,0 +1,137 @@
+//! The specification of the `deadman`, case by case, and against a planted bug.
+
+use std::ops::Range;
+
+use alert::Level::{Critical, Ok};
+use engine::{SnapshotOrigin, SnapshotTimes};
+use replica::{Replica, State, StoredSnapshot, TaskSpec};
+
+use super::*;
+use crate::host::HOSTS;
+use crate::rules;
+
+/// The time of a beat and of one of its arrivals, in seconds.
+type Beat = (u32, u32);
+/// The end of an interval in seconds, and the level that the receiver gets at that moment.
+type Page = (u32, Level);
+
+/// A world at 75 s whose host has beaten until 25 s, and later as given.
+fn world_with_beats(beats: &[Beat], pages: &[Page], downtime: Range<u32>) -> World {
+    let mut world = World::new(1, 0, Settings::default());
+    let task = "t0".into();
+    for &(time, arrived) in [(5, 6), (15, 16), (25, 26)].iter().chain(beats) {
+        world.observed.beats.note_beat(arrived * SECOND, &task, 0, time * SECOND);
+    }
+    for second in (0..75).filter(|second| !downtime.contains(second)) {
+        world.observed.beats.note_running(second * SECOND, &task);
+    }
+    for &(end, level) in pages {
+        receive(&mut world, end * SECOND, level, 0);
+    }
+    world.run(74 * SECOND);
+    world
+}
+
+/// The receiver gets an event from a member whose clock is off by `skew` nanoseconds.
+fn receive(world: &mut World, end: Duration, level: Level, skew: i64) {
+    let name = EventName::critical(DEADMAN_TOPIC, "t0-h0", true_time(end).0 + skew);
+    let event = world.observed.event(&EventName { level, ..name });
+    event.raised = Some((end, 0));
+    event.intervals.insert(end);
+    event.arrivals.entry("h".into()).or_default().push((end, 0));
+}
+
+#[test]
+fn a_point_may_count_at_any_moment_from_its_time_to_its_last_arrival() {
+    let cases: [(&[Beat], &[Page], &[&str]); 13] = [
+        (&[], &[(40, Critical)], &[]),
+        (&[], &[(50, Critical)], &["late"]),
+        (&[], &[], &["missed", "level"]),
+        (&[], &[(40, Critical), (50, Critical)], &["twice"]),
+        (&[], &[(40, Critical), (70, Ok)], &["false", "level"]),
+        (&[(65, 66)], &[(40, Critical)], &["missed", "level"]),
+        // A late point may count in any of three intervals.
+        (&[(35, 52)], &[(50, Critical)], &[]),
+        (&[(35, 52)], &[(40, Critical), (60, Ok), (70, Critical)], &[]),
+        (&[(35, 52)], &[(40, Critical), (60, Ok)], &["missed", "level"]),
+        // A repeat may count or not, but the first arrival must.
+        (&[(35, 36), (35, 42)], &[(50, Critical)], &[]),
+        (&[(35, 36), (35, 42)], &[(60, Critical)], &[]),
+        (&[(35, 36), (35, 42)], &[(50, Critical), (60, Critical)], &[]),
+        (&[(35, 36), (35, 42)], &[(40, Critical)], &["false"]),
+    ];
+    for (beats, pages, wanted) in cases {
+        let mut world = world_with_beats(beats, pages, 0..0);
+        assert_eq!(violated(&mut world), wanted, "{beats:?}, {pages:?}");
+    }
+}
+
+#[test]
+fn downtime_may_delay_a_page_but_not_cause_one() {
+    for (end, wanted) in [(30, &["false"][..]), (40, &[]), (60, &[]), (70, &["late"])] {
+        let mut world = world_with_beats(&[], &[(end, Critical)], 22..35);
+        assert_eq!(violated(&mut world), wanted, "at {end} s");
+    }
+}
+
+#[test]
+fn an_event_from_a_wrong_clock_is_judged_by_its_true_interval() {
+    for (end, wanted) in [(37, &[][..]), (33, &["false"])] {
+        let mut world = world_with_beats(&[], &[], 0..0);
+        receive(&mut world, end * SECOND, Critical, -3_600_000_000_000);
+        assert_eq!(violated(&mut world), wanted, "at {end} s");
+    }
+}
+
+/// Runs a cluster with healthy hosts until just after the interval that ends at 60 s.
+fn healthy_world(members: usize, settings: Settings) -> World {
+    let mut world = World::formed(1, members, settings);
+    for topic in rules::TOPICS {
+        world.define(0, topic, "h", None);
+    }
+    world.define_tasks(1);
+    world.run(Duration::from_millis(60_001).saturating_sub(world.now));
+    world
+}
+
+/// The planted bug: a task goes on from its snapshot as if that had just been taken. It neither
+/// reads the points of its downtime nor skips that time.
+fn take_downtime_for_silence(world: &mut World) {
+    let node = &mut world.nodes[0];
+    let now = member::Now { elapsed: Duration::ZERO, wall: node.wall(world.now) };
+    let (bytes, _) = &node.disk.snapshots["t0"];
+    let times = SnapshotTimes::of(bytes).unwrap();
+    let stored =
+        StoredSnapshot { bytes: bytes.clone().into(), times, origin: SnapshotOrigin::Peer };
+
+    let task = node.runner.tasks.get_mut("t0").unwrap();
+    let spec = task.replica.spec().clone();
+    let without_reads = TaskSpec::new(spec.plan.clone(), spec.settings.clone(), spec.member);
+    let state = State::restore(rules::start(&spec), &without_reads, &stored, now.wall).unwrap();
+    task.replica = Replica::running(spec.clone(), rules::start(&spec), Some(state), now);
+}
+
+#[test]
+fn a_planted_bug_that_takes_downtime_for_silence_fails() {
+    for kind in [FaultKind::Upgrade, FaultKind::Power] {
+        for has_bug in [false, true] {
+            let mut world = healthy_world(1, Settings::default());
+            let from = world.now;
+            world.stop(0);
+            world.run(32 * SECOND);
+            world.nodes[0].is_upgraded = kind == FaultKind::Upgrade;
+            world.start(0);
+            if has_bug {
+                take_downtime_for_silence(&mut world);
+            }
+            world.observed.faults.push(Fault { kind, host: 0, from, to: world.now });
+            world.run(RECOVERY);
+
+            world.check_events();
+            let violations = &world.checks.violations;
+            let pages =
+                violations.iter().filter(|found| found.text.starts_with("False CRITICAL beat/"));
+            assert_eq!(pages.count(), if has_bug { HOSTS } else { 0 }, "{kind}: {violations:#?}");
+        }
+    }
+}
