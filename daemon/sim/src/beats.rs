@@ -28,11 +28,15 @@ const MIN_DOWNTIME: Duration = Duration::from_secs(1);
 /// After a downtime, the first count is only a baseline. After an outage of InfluxDB, writers get
 /// two intervals to return (faults.md).
 const RESUMPTION: Duration = DEADMAN_INTERVAL.saturating_mul(2);
+/// The beginning of the id with which a `deadman` reports an outage of InfluxDB.
+const OUTAGE_ID: &str = "InfluxDB:";
 
 /// All that is needed to judge the `deadman` of each task.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Beats {
     tasks: BTreeMap<Str, TaskBeats>,
+    /// The times in which an outage of InfluxDB has suspended all of them.
+    suspensions: Vec<Range<Duration>>,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -76,6 +80,17 @@ impl Beats {
         task.last_run = now;
     }
 
+    pub(crate) fn suspend(&mut self, times: Range<Duration>) {
+        self.suspensions.push(times);
+    }
+
+    /// Ends all suspensions by this time.
+    pub(crate) fn resume(&mut self, at: Duration) {
+        for times in &mut self.suspensions {
+            times.end = times.end.min(at);
+        }
+    }
+
     /// The alert ids of all hosts that have sent a beat.
     pub(crate) fn ids(&self) -> impl Iterator<Item = Str> {
         self.tasks.iter().flat_map(|(id, task)| {
@@ -85,6 +100,11 @@ impl Beats {
 
     /// The only right level of an alert for an interval, or `None` if both are right.
     pub(crate) fn level(&self, id: &str, end: Duration) -> Option<Level> {
+        if id.starts_with(OUTAGE_ID) {
+            let is_suspended = self.suspensions.iter().any(|times| interrupts(times, end));
+            return (!is_suspended).then_some(Level::Ok);
+        }
+
         let start = end.saturating_sub(DEADMAN_INTERVAL);
         let earlier = || self.series(id).flat_map(|beats| beats.range(..end).rev());
         if earlier().any(|(time, arrivals)| start <= *time && arrivals.first < end) {
@@ -98,7 +118,7 @@ impl Beats {
     /// Like [`Self::level`], but also `None` if the task need not have judged the interval.
     pub(crate) fn due_level(&self, id: &str, end: Duration) -> Option<Level> {
         let (task, _) = self.parse_id(id)?;
-        let mut breaks = task.downtimes.iter();
+        let mut breaks = task.downtimes.iter().chain(&self.suspensions);
         if task.last_run < end || breaks.any(|times| interrupts(times, end)) {
             return None;
         }

@@ -23,6 +23,7 @@ mod measure;
 mod network;
 mod node;
 mod observed;
+mod pings;
 mod receiver;
 mod rules;
 mod runner;

@@ -11,6 +11,7 @@ use replica::{Instant, Read, Replica, Response, WriteLog};
 use rpc::{LogPage, StateReply};
 
 use crate::fleet::Batch;
+use crate::pings::Pings;
 use crate::write::Write;
 
 pub(crate) struct Runner {
@@ -28,6 +29,7 @@ pub(crate) struct Runner {
     pub(crate) newest: Duration,
     /// A [`Job::Probed`] is scheduled.
     pub(crate) is_probing: bool,
+    pub(crate) pings: Pings,
     pub(crate) tasks: BTreeMap<Str, SimulatedTask>,
     /// Jobs that wait while the process is paused.
     pub(crate) waiting: Vec<Job>,
@@ -45,6 +47,7 @@ impl Runner {
             is_connected: false,
             newest: Duration::ZERO,
             is_probing: false,
+            pings: Pings::default(),
             tasks: BTreeMap::new(),
             waiting: Vec::new(),
         }
@@ -67,6 +70,10 @@ pub(crate) enum Job {
     Removal(MemberId),
     /// A probe has ended, with the time of the newest point if InfluxDB has answered.
     Probed(Option<Duration>),
+    /// Ping InfluxDB. It repeats.
+    Ping,
+    /// A ping has ended.
+    Pinged,
     /// Let the tasks act on what the comparisons have found.
     Check,
     /// Check which tasks should run here.

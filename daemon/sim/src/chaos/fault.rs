@@ -256,7 +256,7 @@ impl ChaosRun<'_> {
             FaultKind::DroppedData => world.nodes[n].inflow = Inflow::Dropped,
             FaultKind::Overflow => set_inflows(world, Inflow::Dropped),
             FaultKind::Subscriptions => set_inflows(world, Inflow::Lost(100)),
-            FaultKind::Influxdb => world.influxdb.is_down = true,
+            FaultKind::Influxdb => world.stop_influxdb(),
             FaultKind::Uplink => {
                 let now = world.now;
                 world.data_mut().fleet.outages[n % RACKS].get_or_insert(now);
@@ -366,7 +366,7 @@ impl ChaosRun<'_> {
             | FaultKind::RepeatedData
             | FaultKind::DroppedData => world.nodes[n].inflow = Inflow::Well,
             FaultKind::Overflow | FaultKind::Subscriptions => set_inflows(world, Inflow::Well),
-            FaultKind::Influxdb => world.influxdb.is_down = false,
+            FaultKind::Influxdb => world.start_influxdb(),
             FaultKind::Uplink => world.data_mut().fleet.outages[n % RACKS] = None,
             FaultKind::Edit => {}
             FaultKind::Receiver => world.receiver = Receiver::Well,

@@ -13,7 +13,7 @@ use crate::node::true_time;
 use crate::observed::{EventName, Fault};
 use crate::rules::DEADMAN_TOPIC;
 use crate::world::{Settings, World};
-use crate::write::Inflow;
+use crate::write::{Destination, Inflow};
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -218,7 +218,8 @@ fn a_member_that_misses_writes_unnoticed_sends_false_alerts_and_has_another_stat
 fn a_member_that_was_removed_while_it_had_no_network_leaves_and_returns_without_false_alerts() {
     // The network returns at different points of the member's retries.
     for seed in 0..12 {
-        let mut world = World::formed(seed, 3, Settings::default());
+        let destination = [Destination::Cluster, Destination::Influxdb][seed as usize % 2];
+        let mut world = World::formed(seed, 3, Settings { destination, ..Settings::default() });
         world.define(0, DEADMAN_TOPIC, "h", None);
         world.define_tasks(1);
         world.run(30 * SECOND);
@@ -232,7 +233,10 @@ fn a_member_that_was_removed_while_it_had_no_network_leaves_and_returns_without_
         world.run(60 * SECOND);
         let alerts =
             || world.observed.events.iter().filter(|(name, _)| &*name.topic == DEADMAN_TOPIC);
-        assert!(alerts().count() > 0, "seed {seed}: without a network, all hosts seem silent");
+        // A member that cannot reach its InfluxDB suspends the `deadman` instead.
+        if destination == Destination::Cluster {
+            assert!(alerts().count() > 0, "seed {seed}: without a network, all hosts seem silent");
+        }
         let sent: Vec<_> = alerts()
             .filter(|(_, event)| !event.arrivals.is_empty())
             .map(|(name, _)| name)

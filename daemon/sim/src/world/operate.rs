@@ -11,10 +11,12 @@ use model::{MemberId, Str, Time};
 use rand::seq::SliceRandom as _;
 use rpc::{ClusterState, Frame, Header, Request};
 
+use super::queries::QUERY_TIME;
 use super::tasks::{FIRST_VERSION, HAND_OVER_TIMEOUT};
 use super::{Happening, UnsavedEvent, World, addresses, member_id, new_cluster};
 use crate::node::{Backup, since_start};
 use crate::observed::EventName;
+use crate::pings::RETRY_INTERVAL;
 use crate::rules::DEADMAN_INTERVAL;
 use crate::runner::Runner;
 
@@ -110,6 +112,17 @@ impl World {
         for job in jobs {
             self.work(n, job);
         }
+    }
+
+    pub(crate) fn stop_influxdb(&mut self) {
+        self.influxdb.is_down = true;
+        self.observed.beats.suspend(self.now..Duration::MAX);
+    }
+
+    pub(crate) fn start_influxdb(&mut self) {
+        self.influxdb.is_down = false;
+        // Members learn of it by their next ping.
+        self.observed.beats.resume(self.now + RETRY_INTERVAL + QUERY_TIME);
     }
 
     /// Sets the offset of a host's wall clock, in nanoseconds.

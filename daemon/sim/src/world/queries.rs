@@ -1,4 +1,4 @@
-//! The queries of a process to InfluxDB: reads for tasks that catch up, and probes for gaps.
+//! The queries of a process to InfluxDB: pings, reads for tasks that catch up, and probes for gaps.
 //!
 //! This does what `runtime::input::catch_up` does in the daemon.
 
@@ -16,7 +16,7 @@ use crate::runner::{Job, Supply};
 /// The daemon gathers the requests of tasks for this long before it reads.
 const GATHERING: Duration = Duration::from_millis(300);
 /// The time that InfluxDB needs to answer.
-const QUERY_TIME: Duration = Duration::from_millis(5);
+pub(super) const QUERY_TIME: Duration = Duration::from_millis(5);
 /// A query from a host without a network fails after this time.
 const TIME_LIMIT: Duration = Duration::from_secs(5);
 /// A probe waits at least this long for the points that it has found.
@@ -31,6 +31,24 @@ impl World {
 
     fn query_time(&self, n: usize) -> Duration {
         if self.network.offline.contains(&n) { TIME_LIMIT } else { QUERY_TIME }
+    }
+
+    pub(super) fn ping(&mut self, n: usize) {
+        if self.settings.has_influxdb() {
+            self.later(n, self.query_time(n), Job::Pinged);
+        }
+    }
+
+    pub(super) fn handle_pinged(&mut self, n: usize) {
+        self.note_result(n);
+        self.later(n, self.nodes[n].runner.pings.interval(), Job::Ping);
+    }
+
+    /// Each request that ends tells its process whether InfluxDB is reachable.
+    fn note_result(&mut self, n: usize) {
+        let is_answered = self.reach_influxdb(n).is_some();
+        let now = self.moment(n).wall;
+        self.nodes[n].runner.pings.note_result(now, is_answered);
     }
 
     /// Requests the next slice of a read.
@@ -50,6 +68,7 @@ impl World {
             self.say(|| format!("m{n} reads for task {id} from {from:.3?} to {until:.3?}"));
             self.decided.add("read", 1);
         }
+        self.note_result(n);
         let influxdb = self.reach_influxdb(n);
         let rest = influxdb.map(|influxdb| open.unwrap_or_else(|| influxdb.read(id, read)));
         let task = self.task_mut(n, id);
@@ -90,6 +109,7 @@ impl World {
     }
 
     pub(super) fn handle_probed(&mut self, n: usize, found: Option<Duration>) {
+        self.note_result(n);
         let now = self.moment(n).into();
         let runner = &mut self.nodes[n].runner;
         let probe = match found {

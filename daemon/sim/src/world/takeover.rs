@@ -62,10 +62,13 @@ impl World {
         let is_removed =
             member.is_some_and(|member| member.roster().removed(&header.from).is_some());
         let id = self.nodes[callee].id;
-        let now = Instant::from(self.moment(callee));
+        let now = self.moment(callee);
         let job = match (request, failure) {
             (Request::Compare(request), _) if is_authorized => {
-                Job::Page(id, Some(self.nodes[callee].runner.log.serve(now, request)))
+                let runner = &mut self.nodes[callee].runner;
+                let mut page = runner.log.serve(now.into(), request);
+                page.influxdb_up_for = runner.pings.up_for(now);
+                Job::Page(id, Some(page))
             }
             (Request::Compare(_), _) if is_removed => Job::Removal(id),
             (Request::State(request), Job::Supply(task, start, _)) if is_authorized => {

@@ -7,9 +7,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use alert::{Event, EventState};
-use engine::{Effect, Plan};
+use engine::{Effect, Outage, Plan, TaskInput};
 use member::{Input, Member, NextSource, TaskStarted};
-use model::Str;
+use model::{Str, Time};
 use rand::Rng as _;
 use replica::{COMPARE_INTERVAL, Output, Replica, State, Stop, TaskSpec};
 use rpc::SpecKey;
@@ -19,6 +19,7 @@ use crate::fleet::{FLUSH_INTERVAL, Fleet};
 use crate::host::{COLLECT_INTERVAL, HOSTS};
 use crate::network::random_below;
 use crate::node::{since_start, true_time, until_multiple};
+use crate::pings::Pings;
 use crate::rules;
 use crate::runner::{Job, SimulatedTask, Supply};
 use crate::truth::Truth;
@@ -48,12 +49,24 @@ pub(crate) struct Data {
     pub(crate) truths: BTreeMap<Str, Truth>,
 }
 
-/// What a task can read from its member.
-pub(super) struct Topics<'a>(pub(super) &'a Member);
+/// What a task can read from its process.
+struct TaskWorld<'a> {
+    member: &'a Member,
+    pings: &'a Pings,
+    now: Time,
+}
 
-impl engine::World for Topics<'_> {
+impl engine::World for TaskWorld<'_> {
     fn topic_state(&self, topic: &str, id: &str) -> Option<EventState> {
-        self.0.topics().stored(topic, id)
+        self.member.topics().stored(topic, id)
+    }
+
+    fn outage(&self, _: &TaskInput, since: Time) -> Option<Outage> {
+        self.pings.outage(self.now, since)
+    }
+
+    fn claim_outage_report(&self, _: &Str, id: &Str) -> bool {
+        self.pings.claim_report(id)
     }
 }
 
@@ -99,6 +112,7 @@ impl World {
             let phase = random_below(&mut self.rng, COMPARE_INTERVAL);
             self.later(n, phase, Job::Compare);
             self.later(n, SNAPSHOT_INTERVAL, Job::Save);
+            self.ping(n);
             self.probe(n);
             self.work(n, Job::Place { repeats: true });
         }
@@ -128,6 +142,8 @@ impl World {
             Job::Page(from, page) => self.handle_page(n, from, page),
             Job::Removal(from) => self.handle_removal(n, from),
             Job::Probed(found) => self.handle_probed(n, found),
+            Job::Ping => self.ping(n),
+            Job::Pinged => self.handle_pinged(n),
             Job::Place { repeats } => {
                 if repeats {
                     self.later(n, PLACEMENT_INTERVAL, job);
@@ -281,9 +297,10 @@ impl World {
         let now = self.moment(n);
         let node = &mut self.nodes[n];
         let Some(member) = &node.member else { return };
+        let world = TaskWorld { member, pings: &node.runner.pings, now: now.wall };
         for task in node.runner.tasks.values_mut() {
             task.replica.check(now.into(), &node.runner.log);
-            task.replica.compare_levels(now, levels, &Topics(member));
+            task.replica.compare_levels(now, levels, &world);
         }
         self.run_tasks(n);
     }
@@ -300,7 +317,8 @@ impl World {
             let Some(member) = &node.member else { return };
             let Some(task) = node.runner.tasks.get_mut(id) else { return };
             task.replica.check(now.into(), &node.runner.log);
-            let has_stepped = task.replica.step(now, usize::MAX, &Topics(member));
+            let world = TaskWorld { member, pings: &node.runner.pings, now: now.wall };
+            let has_stepped = task.replica.step(now, usize::MAX, &world);
             let outputs: Vec<_> = std::iter::from_fn(|| task.replica.poll_output()).collect();
             let wake = task
                 .replica

@@ -66,8 +66,12 @@ impl World {
     }
 
     pub(super) fn handle_page(&mut self, n: usize, from: model::MemberId, page: Option<LogPage>) {
-        let now = Instant::from(self.moment(n));
-        self.nodes[n].runner.log.handle_page(now, from, page, |_| true);
+        let now = self.moment(n);
+        let runner = &mut self.nodes[n].runner;
+        if let Some(page) = &page {
+            runner.pings.note_up_elsewhere(now.wall, page.influxdb_up_for);
+        }
+        runner.log.handle_page(now.into(), from, page, |_| true);
         self.compared(n);
     }
 

@@ -135,3 +135,19 @@ fn a_planted_bug_that_takes_downtime_for_silence_fails() {
         }
     }
 }
+
+#[test]
+fn an_outage_of_influxdb_is_reported_in_place_of_the_hosts() {
+    let mut world = healthy_world(2, Settings::default());
+    let from = world.now;
+    world.stop_influxdb();
+    world.run(45 * SECOND);
+    world.start_influxdb();
+    world.observed.faults.push(Fault { kind: FaultKind::Influxdb, host: 0, from, to: world.now });
+    world.run(RECOVERY);
+
+    assert!(violated(&mut world).is_empty(), "{:#?}", world.checks.violations);
+    let raised: Vec<_> = world.observed.events.keys().filter(|name| name.is_deadman()).collect();
+    assert!(raised.iter().all(|name| name.id.starts_with("InfluxDB:")), "{raised:?}");
+    assert!(raised.iter().map(|name| name.level).eq([Critical, Ok]), "{raised:?}");
+}
