@@ -54,7 +54,7 @@ pub(crate) struct ChaosPlan {
     #[arg(long, default_value_t = 1)]
     #[arg(value_parser = RangedU64ValueParser::<usize>::from(1..=1000))]
     pub(crate) zones: usize,
-    /// Where the writers send their points. Default: `cluster` for every third seed.
+    /// Where the writers send their points. Default: each in turn, depending on the seed.
     #[arg(long)]
     pub(crate) destination: Option<Destination>,
     /// `[alert] delay-per-member`, in seconds.
@@ -80,8 +80,8 @@ impl ChaosPlan {
     }
 
     pub(crate) fn destination(&self, seed: u64) -> Destination {
-        let by_seed = if seed % 3 == 2 { Destination::Cluster } else { Destination::Influxdb };
-        self.destination.unwrap_or(by_seed)
+        let all = [Destination::Influxdb, Destination::Both, Destination::Cluster];
+        self.destination.unwrap_or(all[(seed % 3) as usize])
     }
 }
 

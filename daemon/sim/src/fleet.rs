@@ -4,6 +4,9 @@
 //! flush, with the points that were collected meanwhile, although it may still arrive. If a rack
 //! loses its uplink, its writers send their buffers when that is back.
 //!
+//! A writer with two outputs flushes them together, over the same network. So their buffers differ
+//! only if InfluxDB or the cluster has not accepted a request.
+//!
 //! Invariant: none of this makes a rule inexact. The hosts of a rack lag behind each other by less
 //! than `[task] lateness`, and the first three points of each series arrive in order.
 
@@ -21,6 +24,7 @@ use crate::host::{CHANGES, COLLECT_INTERVAL, HOSTS, Host, RACKS, Sample, rack_of
 use crate::network::random_below;
 use crate::node::true_time;
 use crate::rules::DBRP;
+use crate::write::Output;
 
 /// The time between two flushes: Telegraf's `flush_interval`, plus up to its `flush_jitter`.
 pub(crate) const FLUSH_INTERVAL: Range<Duration> = Duration::from_secs(5)..Duration::from_secs(7);
@@ -48,6 +52,7 @@ pub(crate) struct Collection {
 #[derive(Debug)]
 pub(crate) struct Batch {
     pub(crate) host: usize,
+    pub(crate) output: Output,
     pub(crate) collections: Vec<Arc<Collection>>,
     pub(crate) fingerprint: u64,
 }
@@ -71,7 +76,7 @@ struct Writer {
     /// The monitored host, as each task sees it.
     hosts: BTreeMap<Str, Host>,
     next_collection: Duration,
-    buffer: VecDeque<Arc<Collection>>,
+    buffers: BTreeMap<Output, VecDeque<Arc<Collection>>>,
     /// The flushes that have failed since the last one that ran to its end.
     failures: u32,
 }
@@ -90,12 +95,12 @@ pub(crate) struct Fleet {
 }
 
 impl Fleet {
-    pub(crate) fn new(seed: u64, tasks: &[Str], start: Duration) -> Self {
+    pub(crate) fn new(seed: u64, tasks: &[Str], outputs: &[Output], start: Duration) -> Self {
         let rng = StdRng::seed_from_u64(seed);
         let writer = |_| Writer {
             hosts: tasks.iter().map(|task| (task.clone(), Host::default())).collect(),
             next_collection: start,
-            buffer: VecDeque::new(),
+            buffers: outputs.iter().map(|output| (*output, VecDeque::new())).collect(),
             failures: 0,
         };
         let writers = (0..HOSTS).map(writer).collect();
@@ -103,7 +108,7 @@ impl Fleet {
         Self { every: None, start, writers, outages, interner: Interner::new(), rng }
     }
 
-    /// Fills the buffer of a writer up to the present. Returns the time until its next flush.
+    /// Fills the buffers of a writer up to the present. Returns the time until its next flush.
     pub(crate) fn begin_flush(&mut self, host: usize, now: Duration) -> Duration {
         while self.writers[host].next_collection <= now {
             self.collect(host);
@@ -132,37 +137,55 @@ impl Fleet {
             collection.samples.insert(task.clone(), sample);
             collection.points.insert(task.clone(), points.expect("the lines are valid"));
         }
-        writer.buffer.push_back(Arc::new(collection));
+        let collection = Arc::new(collection);
+        for buffer in writer.buffers.values_mut() {
+            buffer.push_back(collection.clone());
+        }
     }
 
-    /// Returns the next request of a flush. Its points stay until [`Fleet::handle_accepted`].
-    pub(crate) fn next_request(&mut self, host: usize, now: Duration) -> Option<(Batch, Fate)> {
+    /// Returns the next request of each of these outputs that has one. Its points stay until
+    /// [`Fleet::handle_accepted`].
+    pub(crate) fn next_requests(
+        &mut self,
+        host: usize,
+        outputs: &[Output],
+        now: Duration,
+    ) -> Option<(Vec<Batch>, Fate)> {
+        let batches: Vec<_> =
+            outputs.iter().filter_map(|output| self.next_batch(host, *output)).collect();
         let writer = &mut self.writers[host];
-        let outage = self.outages[rack_of(host)].unwrap_or(Duration::MAX);
-        let ready = writer.buffer.iter().take_while(|collection| collection.time < outage);
-        let collections: Vec<_> = ready.take(BATCH_SIZE).cloned().collect();
-        let Some(first) = collections.first() else {
+        if batches.is_empty() {
             writer.failures = 0;
             return None;
-        };
-        let body = [host as u8, collections.len() as u8];
-        let fingerprint = replica::fingerprint(&DBRP, first.time.as_nanos() as u64, &body);
-        let batch = Batch { host, collections, fingerprint };
+        }
+
         let may_fail = self.every.is_some()
             && self.start + SMOOTH_START <= now
             && writer.failures < MAX_FAILURES;
         if !may_fail || !self.rng.random_bool(FAILURE_CHANCE) {
-            return Some((batch, Fate::Arrives));
+            return Some((batches, Fate::Arrives));
         }
         writer.failures += 1;
         let fate = match ABANDONED_TIMES.get(self.rng.random_range(0..=ABANDONED_TIMES.len())) {
             Some(limit) => Fate::Abandoned(random_below(&mut self.rng, *limit)),
             None => Fate::Lost,
         };
-        Some((batch, fate))
+        Some((batches, fate))
+    }
+
+    fn next_batch(&self, host: usize, output: Output) -> Option<Batch> {
+        let outage = self.outages[rack_of(host)].unwrap_or(Duration::MAX);
+        let buffer = &self.writers[host].buffers[&output];
+        let ready = buffer.iter().take_while(|collection| collection.time < outage);
+        let collections: Vec<_> = ready.take(BATCH_SIZE).cloned().collect();
+        let time = collections.first()?.time;
+        let body = [host as u8, collections.len() as u8];
+        let fingerprint = replica::fingerprint(&DBRP, time.as_nanos() as u64, &body);
+        Some(Batch { host, output, collections, fingerprint })
     }
 
     pub(crate) fn handle_accepted(&mut self, batch: &Batch) {
-        self.writers[batch.host].buffer.drain(..batch.collections.len());
+        let buffer = self.writers[batch.host].buffers.get_mut(&batch.output);
+        buffer.expect("the batch came from this buffer").drain(..batch.collections.len());
     }
 }

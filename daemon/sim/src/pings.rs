@@ -12,12 +12,28 @@ use model::{Str, Time};
 const PING_INTERVAL: Duration = Duration::from_secs(2);
 /// The same while InfluxDB is unreachable.
 pub(crate) const RETRY_INTERVAL: Duration = Duration::from_millis(500);
+/// An InfluxDB that shuts down may pass on writes for this long after it has stopped answering.
+const LAST_WRITES: model::Duration = model::Duration::from_secs(5);
+/// Members notice within this time that writes to `/cluster` go on without InfluxDB: a ping,
+/// [`LAST_WRITES`], a write, and another ping.
+pub(crate) const BYPASS_NOTICED: Duration = Duration::from_secs(10);
 
 #[derive(Default)]
 pub(crate) struct Pings {
     latest: Option<Outage>,
     /// The id of the alert that reports the latest outage.
     reporter: OnceCell<Str>,
+    bypass: Bypass,
+}
+
+/// Whether writes have come without InfluxDB in the latest outage.
+#[derive(Default, PartialEq, Eq)]
+enum Bypass {
+    #[default]
+    Unseen,
+    /// No request has failed since the write, which may only show that InfluxDB is back.
+    Unconfirmed,
+    Confirmed,
 }
 
 impl Pings {
@@ -36,7 +52,19 @@ impl Pings {
                 *self = Self { latest: Some(outage), ..Self::default() };
             }
             (Some(outage), true) => outage.end = Some(now),
+            (Some(_), false) if self.bypass == Bypass::Unconfirmed => {
+                self.bypass = Bypass::Confirmed;
+            }
             _ => {}
+        }
+    }
+
+    /// Records a write that has not come by a subscription.
+    pub(crate) fn note_write(&mut self, now: Time) {
+        let is_within =
+            |outage: &Outage| outage.end.is_none() && outage.since.plus(LAST_WRITES) < now;
+        if self.bypass == Bypass::Unseen && self.latest.as_ref().is_some_and(is_within) {
+            self.bypass = Bypass::Unconfirmed;
         }
     }
 
@@ -57,6 +85,9 @@ impl Pings {
 
     /// See [`engine::World::outage`].
     pub(crate) fn outage(&self, now: Time, since: Time) -> Option<Outage> {
+        if self.bypass == Bypass::Confirmed {
+            return None;
+        }
         // An end in the future is from before the clock was set back.
         self.latest.clone().filter(|outage| outage.end.is_none_or(|end| since < end && end <= now))
     }

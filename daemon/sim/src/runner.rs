@@ -29,6 +29,9 @@ pub(crate) struct Runner {
     pub(crate) newest: Duration,
     /// A [`Job::Probed`] is scheduled.
     pub(crate) is_probing: bool,
+    /// No probe begins before this time.
+    pub(crate) next_probe: Duration,
+    pub(crate) backlog: Option<Backlog>,
     pub(crate) pings: Pings,
     pub(crate) tasks: BTreeMap<Str, SimulatedTask>,
     /// Jobs that wait while the process is paused.
@@ -47,11 +50,30 @@ impl Runner {
             is_connected: false,
             newest: Duration::ZERO,
             is_probing: false,
+            next_probe: Duration::ZERO,
+            backlog: None,
             pings: Pings::default(),
             tasks: BTreeMap::new(),
             waiting: Vec::new(),
         }
     }
+
+    /// Notes the time of the newest point in a write.
+    pub(crate) fn note_newest(&mut self, time: Duration) {
+        self.newest = self.newest.max(time);
+        self.backlog.take_if(|backlog| backlog.end <= time);
+        if let Some(backlog) = &mut self.backlog {
+            backlog.is_arriving = true;
+        }
+    }
+}
+
+/// Old points that InfluxDB has, and that their writers have yet to send to `/cluster`.
+pub(crate) struct Backlog {
+    /// The time of the newest of them.
+    pub(crate) end: Duration,
+    /// Some have come since the last probe began.
+    pub(crate) is_arriving: bool,
 }
 
 /// Something for a process to do.
@@ -68,8 +90,13 @@ pub(crate) enum Job {
     Page(MemberId, Option<LogPage>),
     /// A comparison was refused, because this member has been removed.
     Removal(MemberId),
-    /// A probe has ended, with the time of the newest point if InfluxDB has answered.
-    Probed(Option<Duration>),
+    /// The query of a probe has ended.
+    Probed {
+        /// The time of the newest point, if InfluxDB has answered.
+        found: Option<Duration>,
+        /// The probe waits for that point until then.
+        deadline: Duration,
+    },
     /// Ping InfluxDB. It repeats.
     Ping,
     /// A ping has ended.

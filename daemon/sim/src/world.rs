@@ -85,6 +85,10 @@ impl Default for Settings {
 
 impl Settings {
     pub(crate) fn has_influxdb(&self) -> bool {
+        self.destination != Destination::Cluster
+    }
+
+    pub(crate) fn has_subscriptions(&self) -> bool {
         self.destination == Destination::Influxdb
     }
 

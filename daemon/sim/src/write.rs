@@ -21,6 +21,25 @@ pub enum Destination {
     Influxdb,
     /// `/cluster` on any member. There is no InfluxDB.
     Cluster,
+    /// Both `/cluster` and InfluxDB, which has no subscriptions.
+    Both,
+}
+
+impl Destination {
+    pub(crate) fn outputs(self) -> &'static [Output] {
+        match self {
+            Self::Influxdb => &[Output::Influxdb],
+            Self::Cluster => &[Output::Cluster],
+            Self::Both => &[Output::Influxdb, Output::Cluster],
+        }
+    }
+}
+
+/// An output of a writer. Each has a buffer of its own.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Output {
+    Influxdb,
+    Cluster,
 }
 
 /// A batch that InfluxDB or a member has accepted.

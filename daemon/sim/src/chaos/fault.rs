@@ -193,9 +193,8 @@ impl ChaosRun<'_> {
                 return Some(Undo::Replace(n));
             }
             FaultKind::Remove => return self.remove(n).map(Undo::Add),
-            FaultKind::Subscriptions | FaultKind::Influxdb if !world.settings.has_influxdb() => {
-                return None;
-            }
+            FaultKind::Subscriptions if !world.settings.has_subscriptions() => return None,
+            FaultKind::Influxdb if !world.settings.has_influxdb() => return None,
             FaultKind::Edit if !world.has_cluster(n) => return None,
             _ => self.begin_lasting(kind, n),
         }

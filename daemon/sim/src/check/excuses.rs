@@ -104,7 +104,7 @@ const EXCUSES: &[Excuse] = &[
             // A third member that runs the task gets the writes of both ends of a cut connection.
             let has_witness =
                 fault.kind == Tcp && world.nodes.len() > 2 && world.settings.task_members == 0;
-            !world.settings.has_influxdb() && !has_witness && may_follow_from_lost_points(case)
+            !world.settings.has_subscriptions() && !has_witness && may_follow_from_lost_points(case)
         },
     },
     // Without InfluxDB, a window that an edit replaces has to fill anew (changes-and-gaps.md).

@@ -16,53 +16,76 @@ use crate::network::random_below;
 use crate::node::until_multiple;
 use crate::rules::DEADMAN_INTERVAL;
 use crate::runner::Job;
-use crate::write::{Inflow, Write};
+use crate::write::{Inflow, Output, Write};
 
 /// A write is repeated within this time.
 const REPEAT_TIME: Duration = Duration::from_secs(10);
 
 impl World {
-    /// Sends the buffer of a writer until a request fails.
+    /// Sends each buffer of a writer until one of its requests fails.
     pub(super) fn flush(&mut self, host: usize) {
         let now = self.now;
         let next = self.data_mut().fleet.begin_flush(host, now);
         self.schedule(next, Happening::Flush(host));
+
+        let mut outputs = self.settings.destination.outputs().to_vec();
         let mut is_first = true;
-        while let Some((batch, fate)) = self.data_mut().fleet.next_request(host, now) {
+        while !outputs.is_empty()
+            && let Some((batches, fate)) = self.data_mut().fleet.next_requests(host, &outputs, now)
+        {
             if !is_first {
                 self.observed.bursts.push((now, host));
             }
             is_first = false;
-            let batch = Arc::new(batch);
-            let is_accepted = match fate {
-                Fate::Arrives => self.post(&batch),
-                Fate::Lost => false,
-                Fate::Abandoned(delay) => {
-                    self.network.counts.add("request-abandoned", 1);
-                    self.schedule(delay, Happening::Abandoned(batch));
-                    return;
+            for batch in batches.into_iter().map(Arc::new) {
+                if self.send_request(&batch, fate) {
+                    self.data_mut().fleet.handle_accepted(&batch);
+                } else {
+                    outputs.retain(|output| *output != batch.output);
                 }
-            };
-            if !is_accepted {
-                self.network.counts.add("request-lost", 1);
-                return;
             }
-            self.data_mut().fleet.handle_accepted(&batch);
         }
+    }
+
+    /// Returns true if the writer learns that its request was accepted.
+    fn send_request(&mut self, batch: &Arc<Batch>, fate: Fate) -> bool {
+        let is_accepted = match fate {
+            Fate::Arrives => self.post(batch),
+            Fate::Lost => false,
+            Fate::Abandoned(delay) => {
+                self.network.counts.add("request-abandoned", 1);
+                self.schedule(delay, Happening::Abandoned(batch.clone()));
+                return false;
+            }
+        };
+        if !is_accepted {
+            self.network.counts.add("request-lost", 1);
+        }
+        is_accepted
     }
 
     /// Returns true if InfluxDB or a member has accepted a request.
     pub(super) fn post(&mut self, batch: &Arc<Batch>) -> bool {
-        if self.settings.has_influxdb() {
-            if self.influxdb.is_down {
-                return false;
-            }
-            self.influxdb.write(batch);
-            self.accept(batch);
+        match batch.output {
+            Output::Influxdb => self.post_to_influxdb(batch),
+            Output::Cluster => self.post_to_cluster(batch),
+        }
+    }
+
+    fn post_to_influxdb(&mut self, batch: &Arc<Batch>) -> bool {
+        if self.influxdb.is_down {
+            return false;
+        }
+        self.influxdb.write(batch);
+        self.accept(batch);
+        if self.settings.has_subscriptions() {
             let write = Write { kind: WriteKind::Subscription, batch: batch.clone() };
             (0..self.nodes.len()).for_each(|n| self.send_write(n, &write));
-            return true;
         }
+        true
+    }
+
+    fn post_to_cluster(&mut self, batch: &Arc<Batch>) -> bool {
         let mut members = self.hosts(|world, n| {
             world.has_cluster(n) && !world.nodes[n].stopping && !world.network.offline.contains(&n)
         });

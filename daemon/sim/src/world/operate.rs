@@ -16,7 +16,7 @@ use super::tasks::{FIRST_VERSION, HAND_OVER_TIMEOUT};
 use super::{Happening, UnsavedEvent, World, addresses, member_id, new_cluster};
 use crate::node::{Backup, since_start};
 use crate::observed::EventName;
-use crate::pings::RETRY_INTERVAL;
+use crate::pings::{BYPASS_NOTICED, RETRY_INTERVAL};
 use crate::rules::DEADMAN_INTERVAL;
 use crate::runner::Runner;
 
@@ -116,7 +116,12 @@ impl World {
 
     pub(crate) fn stop_influxdb(&mut self) {
         self.influxdb.is_down = true;
-        self.observed.beats.suspend(self.now..Duration::MAX);
+        let end = if self.settings.has_subscriptions() {
+            Duration::MAX
+        } else {
+            self.now + BYPASS_NOTICED
+        };
+        self.observed.beats.suspend(self.now..end);
     }
 
     pub(crate) fn start_influxdb(&mut self) {

@@ -6,12 +6,13 @@ use std::time::Duration;
 
 use model::Str;
 use replica::{Probe, Read, Slice};
+use rpc::WriteKind;
 
 use super::World;
 use crate::influxdb::InfluxDb;
 use crate::node::since_start;
 use crate::rules::DBRP;
-use crate::runner::{Job, Supply};
+use crate::runner::{Backlog, Job, Supply};
 
 /// The daemon gathers the requests of tasks for this long before it reads.
 const GATHERING: Duration = Duration::from_millis(300);
@@ -21,6 +22,10 @@ pub(super) const QUERY_TIME: Duration = Duration::from_millis(5);
 const TIME_LIMIT: Duration = Duration::from_secs(5);
 /// A probe waits at least this long for the points that it has found.
 const IN_TRANSIT: Duration = Duration::from_millis(300);
+/// Without a subscription, it waits for up to this long, because writers may not have flushed.
+const IN_BUFFER: Duration = Duration::from_secs(12);
+/// The time between probes while writers have a backlog.
+const DELAY_IN_BACKLOG: Duration = Duration::from_secs(3);
 const SLICE_POINTS: usize = 1000;
 
 impl World {
@@ -95,31 +100,57 @@ impl World {
             runner.log.watch(now.into(), &[]);
             return;
         }
-        let due = runner.log.watch(now.into(), &[(DBRP.clone(), rpc::WriteKind::Subscription)]);
-        if due.is_empty() || runner.is_probing {
+
+        let (way, patience) = if self.settings.has_subscriptions() {
+            (WriteKind::Subscription, Duration::ZERO)
+        } else {
+            (WriteKind::Cluster, IN_BUFFER)
+        };
+        let due = runner.log.watch(now.into(), &[(DBRP.clone(), way)]);
+        if runner.is_probing || self.now < runner.next_probe {
             return;
         }
+        // A backlog ends the silence, but the newest points are still only in InfluxDB.
+        let is_backlog_arriving =
+            runner.backlog.as_mut().is_some_and(|backlog| std::mem::take(&mut backlog.is_arriving));
+        if due.is_empty() && !is_backlog_arriving {
+            return;
+        }
+
         runner.is_probing = true;
         let known = runner.newest;
         let found = self.reach_influxdb(n).map(|influxdb| influxdb.newest(wall).unwrap_or(known));
         // Newer points may only be on their way.
         let wait =
             if found > Some(known) { IN_TRANSIT.max(self.settings.spread) } else { Duration::ZERO };
-        self.later(n, self.query_time(n) + wait, Job::Probed(found));
+        let deadline = self.now + patience;
+        self.later(n, self.query_time(n) + wait, Job::Probed { found, deadline });
     }
 
-    pub(super) fn handle_probed(&mut self, n: usize, found: Option<Duration>) {
+    pub(super) fn handle_probed(&mut self, n: usize, found: Option<Duration>, deadline: Duration) {
         self.note_result(n);
         let now = self.moment(n).into();
         let runner = &mut self.nodes[n].runner;
+        let is_gap_known = runner.backlog.is_some() || runner.log.is_broken(&DBRP);
         let probe = match found {
             None => Probe::Unreachable,
             Some(time) if time <= runner.newest => Probe::Nothing,
+            Some(_) if self.now < deadline && !is_gap_known => {
+                self.later(n, IN_TRANSIT, Job::Probed { found, deadline });
+                return;
+            }
             Some(time) => {
                 runner.newest = time;
+                if !self.settings.has_subscriptions() {
+                    runner.backlog = Some(Backlog { end: time, is_arriving: false });
+                }
                 Probe::Gap
             }
         };
+
+        if runner.backlog.is_some() {
+            runner.next_probe = self.now + DELAY_IN_BACKLOG;
+        }
         runner.is_probing = false;
         runner.log.handle_probe(now, &DBRP, probe);
         self.decided.add("probed", 1);

@@ -168,7 +168,7 @@ impl World {
     fn adopt(&mut self, n: usize, id: &Str, from: MemberId, copy: &TaskState) -> Option<State> {
         let now = self.moment(n);
         let node = &mut self.nodes[n];
-        node.runner.log.merge(now.into(), from, &copy.page, |_| true);
+        node.runner.log.merge(now.into(), from, &copy.page, |_| self.settings.has_subscriptions());
         let task = node.runner.tasks.get_mut(id)?;
         let is_starting = !task.replica.has_state();
         if node.is_upgraded && self.now < node.since + MEMORY {

@@ -75,7 +75,8 @@ impl World {
     pub(crate) fn define_tasks(&mut self, count: usize) {
         let tasks: Vec<Str> = (0..count).map(|n| format!("t{n}").into()).collect();
         let first = self.now + START_TIME + until_multiple(self.now + START_TIME, COLLECT_INTERVAL);
-        let fleet = Fleet::new(self.rng.next_u64(), &tasks, first);
+        let fleet =
+            Fleet::new(self.rng.next_u64(), &tasks, self.settings.destination.outputs(), first);
         self.data = Some(Data {
             plans: BTreeMap::new(),
             tasks: tasks.clone(),
@@ -141,7 +142,7 @@ impl World {
             Job::CompareLevels(levels) => self.compare_levels(n, &levels),
             Job::Page(from, page) => self.handle_page(n, from, page),
             Job::Removal(from) => self.handle_removal(n, from),
-            Job::Probed(found) => self.handle_probed(n, found),
+            Job::Probed { found, deadline } => self.handle_probed(n, found, deadline),
             Job::Ping => self.ping(n),
             Job::Pinged => self.handle_pinged(n),
             Job::Place { repeats } => {

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use member::{Callee, Input};
 use replica::{COMPARE_INTERVAL, Instant, Peer, Points};
-use rpc::{LogPage, Request};
+use rpc::{LogPage, Request, WriteKind};
 
 use super::World;
 use crate::rules::DBRP;
@@ -23,7 +23,11 @@ impl World {
         let now = Instant::from(self.moment(n));
         let node = &mut self.nodes[n];
         let times = write.batch.collections.iter().map(|collection| collection.time);
-        node.runner.newest = times.fold(node.runner.newest, Duration::max);
+        node.runner.note_newest(times.max().unwrap_or_default());
+        if write.kind == WriteKind::Cluster {
+            node.runner.pings.note_write(node.wall(self.now));
+        }
+
         if node.runner.tasks.is_empty() && !node.runner.log.is_shared(std::slice::from_ref(&DBRP)) {
             return;
         }
@@ -71,7 +75,7 @@ impl World {
         if let Some(page) = &page {
             runner.pings.note_up_elsewhere(now.wall, page.influxdb_up_for);
         }
-        runner.log.handle_page(now.into(), from, page, |_| true);
+        runner.log.handle_page(now.into(), from, page, |_| self.settings.has_subscriptions());
         self.compared(n);
     }
 
