@@ -12,6 +12,7 @@ pub(crate) mod codec;
 mod values;
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 
 use model::{Duration, Group, Str, Time};
 use xxhash_rust::xxh3::{Xxh3Default, xxh3_64};
@@ -128,6 +129,8 @@ pub(crate) struct Resumption<'a> {
     pub(crate) now: Time,
     /// All groups in the snapshot.
     pub(crate) groups: &'a [Group],
+    /// The gaps that the task has skipped before this one.
+    pub(crate) skipped: &'a [Range<Time>],
 }
 
 impl Resumption<'_> {
@@ -139,9 +142,14 @@ impl Resumption<'_> {
         }
     }
 
-    /// True if the downtime would distort a count over `interval`.
+    /// True if the downtime would distort a count over `interval`, together with the earlier gaps
+    /// in such an interval.
     pub(crate) fn distorts(&self, interval: Duration) -> bool {
-        self.downtime().0 > interval.0 / 10
+        let start = self.now.minus(interval);
+        let overlap =
+            |gap: &Range<Time>| gap.end.min(self.taken).since(gap.start.max(start)).0.max(0);
+        let lost = self.skipped.iter().map(overlap).fold(self.downtime().0, i64::saturating_add);
+        lost > interval.0 / 10
     }
 }
 

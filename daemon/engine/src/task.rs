@@ -23,6 +23,7 @@ mod time_slice;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration as Elapsed;
 
@@ -245,6 +246,8 @@ pub struct Task {
     first_input: Option<Time>,
     /// The ids of the nodes that lack their history, each with the time at which its input began.
     input_since: BTreeMap<usize, Time>,
+    /// The last gaps whose points are lost, oldest first. They are not part of a snapshot.
+    skipped: Vec<Range<Time>>,
     /// After [`Task::stop`]: the id of the next node to finish.
     finishing: Option<usize>,
     /// The task stops because of [`Task::suspend`].
@@ -284,6 +287,7 @@ impl Task {
             points: 0,
             first_input: None,
             input_since: BTreeMap::new(),
+            skipped: Vec::new(),
             finishing: None,
             is_suspending: false,
         })

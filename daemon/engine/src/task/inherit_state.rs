@@ -66,8 +66,13 @@ impl Task {
             Ok(from.groups)
         };
         let groups = read().expect("a node can read the state of one that it continues");
-        let resumption =
-            Resumption { origin: SnapshotOrigin::Peer, taken: now, now, groups: &groups };
+        let resumption = Resumption {
+            origin: SnapshotOrigin::Peer,
+            taken: now,
+            now,
+            groups: &groups,
+            skipped: &[],
+        };
         self.graph.slots.iter_mut().for_each(|slot| slot.resume(&resumption));
     }
 

@@ -53,6 +53,20 @@ fn a_deadman_notices_a_host_that_died_during_a_restart_and_blames_no_other() {
 }
 
 #[test]
+fn short_gaps_add_up_to_a_downtime_if_they_lie_in_one_interval() {
+    for (gaps, is_judged) in [([110, 210], true), ([210, 250], false)] {
+        let mut bench = start("stream|from().groupBy('k')|deadman(0.0, 100s).topic('x')");
+        for second in (0..=300).step_by(10) {
+            at(&mut bench, second, if second < 200 { &["a", "b"] } else { &["a"] });
+            if gaps.contains(&second) {
+                bench.task.skip(SnapshotOrigin::Stop, Time((second - 6) * SECOND), bench.clock);
+            }
+        }
+        assert_eq!(bench.text().contains("CRITICAL"), is_judged, "{gaps:?}");
+    }
+}
+
+#[test]
 fn a_deadman_ends_its_alert_about_no_data_even_if_another_state_raised_it() {
     for is_replaced in [false, true] {
         let script = "stream|from().groupBy('k')|deadman(0.0, 100s).topic('x')";
