@@ -109,7 +109,7 @@ impl Replica {
         self.spec.catch_up.0 > 0 && !self.spec.is_batch() && !self.state.task.seen.is_fed_directly
     }
 
-    fn has_gap(&self, log: &WriteLog) -> bool {
+    pub(super) fn has_gap(&self, log: &WriteLog) -> bool {
         self.lacking(log).any(|write| log.known.is_gap(write.fingerprint))
     }
 

@@ -55,7 +55,9 @@ impl Replica {
             Phase::CatchingUp(_) => return Err(StateReply::Running),
             _ => return Err(StateReply::Quiet(self.standing(Instant::from(now), log))),
         }
+        // A gap has a place in the log, so a copy would seem to include its points.
         let is_ready = self.inbox.is_in_order()
+            && !self.has_gap(log)
             && !self.is_unconfirmed
             && !self.is_ahead_of_log(Instant::from(now), last, log);
         let is_served =

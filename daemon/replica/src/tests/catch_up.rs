@@ -302,6 +302,22 @@ fn nor_does_it_for_a_host_whose_clock_is_wrong() {
 }
 
 #[test]
+fn a_state_is_not_served_while_it_lacks_the_points_of_a_gap() {
+    let mut lab = Lab::new(RULES[3]);
+    lab.start(None);
+    lab.run_until(10);
+    let now = at(Instant::START + Duration::from_secs(11));
+    let needs = Some(rpc::LogPosition::default());
+    let request = rpc::StateRequest { task: "t".into(), key: 0, needs, read: None, since: None };
+    let replica = lab.replica.expect("it runs");
+    for (probe, is_served) in [(Probe::Nothing, true), (Probe::Gap, false)] {
+        lab.log.handle_probe(now.into(), &dbrp(), probe);
+        let served = replica.serve(now, id(1), &request, lab.log.last(), &lab.log);
+        assert_eq!(served.is_ok(), is_served, "{probe:?}");
+    }
+}
+
+#[test]
 fn a_gap_that_cannot_be_read_is_reported_and_the_task_goes_on() {
     let mut lab = Lab::new(RULES[1]);
     lab.start(None);
