@@ -40,6 +40,9 @@ pub(crate) const STALL_PATIENCE: Duration = NO_ANSWER.saturating_mul(3);
 /// The bounds of the time between a write or a probe and the next probe.
 pub(crate) const MIN_PROBE_INTERVAL: Duration = Duration::from_millis(1500);
 pub(crate) const MAX_PROBE_INTERVAL: Duration = Duration::from_mins(1);
+/// While a gap goes on, probes find newer points within this time, unless the writers have stopped.
+/// Telegraf collects every 10 s by default.
+pub(crate) const NEXT_READ: Duration = Duration::from_secs(15);
 /// A failed probe begins a new outage only if none has failed for this long.
 pub(crate) const OUTAGE_SPACING: Duration = Duration::from_secs(70);
 /// Live points wait no longer than this for the points of a gap.

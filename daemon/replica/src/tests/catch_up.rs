@@ -302,6 +302,38 @@ fn nor_does_it_for_a_host_whose_clock_is_wrong() {
 }
 
 #[test]
+fn in_a_gap_a_deadman_counts_the_points_that_were_stored_since_the_last_read() {
+    let mut lab = Lab::new("|where(lambda: \"host\" == 'b')|deadman(0.0, 10s)");
+    lab.start(None);
+    lab.fault = Some(Fault::Block);
+    for second in (9..100).step_by(10) {
+        // All hosts collect at the same time, so probes find nothing newer for the rest of an
+        // interval. This host flushes just before its end.
+        lab.run_until(second - 8);
+        lab.known = 0;
+        lab.run_until(second - 4);
+        while lab.second < second {
+            lab.known = usize::MAX;
+            lab.run_until(lab.second + 1);
+        }
+        lab.known = usize::MAX;
+
+        let (database, policy) = &dbrp();
+        let interner = &mut Interner::new();
+        let points = line_protocol::parse(
+            b"m,host=b v=1i",
+            lab.now().wall,
+            Precision::Nanos,
+            interner,
+            database,
+            policy,
+        );
+        lab.stored.extend(points.expect("valid"));
+    }
+    assert_eq!(lab.finish(), ["host=b 110 CRITICAL"]);
+}
+
+#[test]
 fn a_state_is_not_served_while_it_lacks_the_points_of_a_gap() {
     let mut lab = Lab::new(RULES[3]);
     lab.start(None);

@@ -11,7 +11,9 @@ use rpc::WriteKind;
 
 use super::outage::Outage;
 use crate::Instant;
-use crate::timing::{COMPARE_INTERVAL, GRACE, MAX_PROBE_INTERVAL, MAX_WAIT, MIN_PROBE_INTERVAL};
+use crate::timing::{
+    COMPARE_INTERVAL, GRACE, MAX_PROBE_INTERVAL, MAX_WAIT, MIN_PROBE_INTERVAL, NEXT_READ,
+};
 
 /// The outcome of a probe.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -43,6 +45,8 @@ pub(super) struct Watch {
     complete: Instant,
     /// Writes may be getting lost. The next one that arrives ends a gap.
     pub(super) is_broken: bool,
+    /// When a probe last found a gap, unless a write has come since.
+    gap_found: Option<Instant>,
     /// When the last gap began.
     pub(super) gap_began: Option<Instant>,
     pub(super) outage: Outage,
@@ -60,6 +64,7 @@ impl Watch {
             heard_elsewhere: now,
             complete: now,
             is_broken: false,
+            gap_found: None,
             gap_began: None,
             outage: Outage::default(),
         }
@@ -114,6 +119,7 @@ impl Watch {
         self.heard = now;
         self.complete = now;
         self.is_broken = false;
+        self.gap_found = None;
         ends_gap
     }
 
@@ -139,12 +145,21 @@ impl Watch {
     fn note_gap(&mut self, end: Instant) {
         self.note_broken(end);
         self.gap_began = Some(self.complete);
+        self.gap_found = Some(end);
         self.complete = end;
     }
 
     /// The times up to which timers may fire. They include a margin, so that a probe that is
     /// answered at once holds up no timer.
     pub(super) fn trust(&self) -> Trust {
+        // A probe sees only newer times, and so misses the hosts that have flushed since the last
+        // read. While a gap goes on, timers therefore wait for the next read.
+        if let Some(found) = self.gap_found
+            && self.checked < found + NEXT_READ
+        {
+            return Trust { timers: found, deadman: found };
+        }
+
         let margin = 2 * COMPARE_INTERVAL;
         Trust {
             timers: self.next_probe() + margin,
