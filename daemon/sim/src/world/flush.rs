@@ -13,7 +13,7 @@ use rpc::WriteKind;
 use super::{Happening, World};
 use crate::fleet::{Batch, Fate};
 use crate::network::random_below;
-use crate::node::until_multiple;
+use crate::node::{running, until_multiple};
 use crate::rules::DEADMAN_INTERVAL;
 use crate::runner::Job;
 use crate::write::{Inflow, Output, Write};
@@ -90,15 +90,26 @@ impl World {
             world.has_cluster(n) && !world.nodes[n].stopping && !world.network.offline.contains(&n)
         });
         members.shuffle(&mut self.rng);
-        // The writer abandons its request to a paused member, and tries the next one.
+        // The writer abandons its request to a paused member, and tries the next one. It does the
+        // same after a refusal.
         for n in members {
-            let answers = self.nodes[n].is_up();
+            let accepts = self.nodes[n].is_up() && !self.is_known_as_removed(n);
             self.work(n, Job::Forward(batch.clone()));
-            if answers {
+            if accepts {
                 return true;
             }
         }
         false
+    }
+
+    /// True if another member would refuse a forwarded write, because its sender was removed.
+    fn is_known_as_removed(&self, n: usize) -> bool {
+        running(&self.nodes).any(|(other, member)| {
+            self.nodes[other].is_up()
+                && self.network.connects(n, other)
+                && self.lists(n, other) == Some(true)
+                && member.roster().removed(&self.nodes[n].id).is_some()
+        })
     }
 
     /// Handles a request to `/cluster`.
