@@ -85,6 +85,10 @@ impl Default for Settings {
 
 impl Settings {
     pub(crate) fn has_influxdb(&self) -> bool {
+        self.destination != Destination::Cluster
+    }
+
+    pub(crate) fn has_subscriptions(&self) -> bool {
         self.destination == Destination::Influxdb
     }
 
@@ -106,8 +110,6 @@ pub(crate) enum Happening {
     Flush(usize),
     /// A request arrives that its writer has given up.
     Abandoned(Arc<Batch>),
-    /// An interval of the `deadman` ends.
-    CountBeats,
     /// A write arrives at a host.
     Write(usize, Write),
     /// The shutdown timeout has expired.
@@ -399,7 +401,6 @@ impl World {
             Happening::Abandoned(batch) => {
                 self.post(&batch);
             }
-            Happening::CountBeats => self.count_beats(),
             Happening::Write(n, write) => {
                 if !self.network.offline.contains(&n) {
                     self.work(n, Job::Write(write));

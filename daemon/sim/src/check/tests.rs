@@ -1,5 +1,7 @@
 //! Each check reports a planted violation, and nothing without it.
 
+mod deadman;
+
 use std::collections::BTreeSet;
 use std::time::Duration;
 
@@ -11,7 +13,7 @@ use crate::node::true_time;
 use crate::observed::{EventName, Fault};
 use crate::rules::DEADMAN_TOPIC;
 use crate::world::{Settings, World};
-use crate::write::Inflow;
+use crate::write::{Destination, Inflow};
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -110,50 +112,6 @@ fn a_wrong_level_counts_only_if_the_receiver_has_accepted_it() {
     }
 }
 
-/// A world whose data gives CRITICAL at 50 s, during a fault. Nothing has arrived.
-fn world_that_misses(topic: &str, kind: FaultKind) -> (World, EventName) {
-    let mut world = World::new(1, 0, Settings::default());
-    let missed = EventName::critical(topic, "t0-h0", true_time(50 * SECOND).0);
-    world.observed.expected.insert(missed.clone(), 50 * SECOND);
-    world.observed.faults.push(Fault { kind, host: 0, from: 40 * SECOND, to: 51 * SECOND });
-    (world, missed)
-}
-
-#[test]
-fn a_read_excuses_only_the_deadman_of_its_task_and_at_its_time() {
-    let cases = [
-        (DEADMAN_TOPIC, "t0", 52, true),
-        (DEADMAN_TOPIC, "t1", 52, false),
-        (DEADMAN_TOPIC, "t0", 13, false),
-        ("errors", "t0", 52, false),
-    ];
-    for (topic, task, at, is_excused) in cases {
-        let (mut world, _) = world_that_misses(topic, FaultKind::Partition);
-        world.observed.reads.push((at * SECOND, task.into()));
-        world.check_events();
-        assert_eq!(world.checks.violations.is_empty(), is_excused, "{topic}, {task} reads at {at}");
-    }
-}
-
-#[test]
-fn a_clock_that_is_far_behind_excuses_a_missed_deadman_only_if_its_level_arrived() {
-    let cases = [(Level::Critical, 50, true), (Level::Critical, 70, false), (Level::Ok, 50, false)];
-    for (level, arrived, is_excused) in cases {
-        let (mut world, missed) = world_that_misses(DEADMAN_TOPIC, FaultKind::ClockFarBehind);
-        let earlier = |hours: i64, level| EventName {
-            at: missed.at - hours * 3_600_000_000_000,
-            level,
-            ..missed.clone()
-        };
-        for (name, at) in [(earlier(1, Level::Ok), 10), (earlier(2, level), arrived)] {
-            world.observed.event(&name).arrivals.insert("h".into(), vec![(at * SECOND, 0)]);
-        }
-        world.check_events();
-        let is_missed = world.checks.violations.iter().any(|found| found.invariant == "missed");
-        assert_eq!(!is_missed, is_excused, "{level} at {arrived}");
-    }
-}
-
 #[test]
 fn members_that_differ_after_the_calm_period_are_reported() {
     let mut world = World::formed(1, 2, Settings::default());
@@ -221,7 +179,13 @@ fn without_faults_every_event_arrives_once_in_order_and_promptly() {
         let world = ChaosRun::run(members as u64, &plan(members, Vec::new())).world;
         assert_eq!(world.checks.violations, [], "{members} members");
         assert!(world.observed.events.len() > 200);
-        assert!(world.observed.events.keys().eq(world.observed.expected.keys()));
+        let (deadman, others): (Vec<_>, Vec<_>) =
+            world.observed.events.keys().partition(|name| name.is_deadman());
+        assert!(others.into_iter().eq(world.observed.expected.keys()));
+        // Healthy members also agree on the intervals for which both levels would be right.
+        for of_host in deadman.chunk_by(|a, b| a.has_id_of(b)) {
+            assert!(of_host.is_sorted_by(|a, b| a.at < b.at && a.level != b.level), "{of_host:?}");
+        }
     }
 }
 
@@ -254,7 +218,8 @@ fn a_member_that_misses_writes_unnoticed_sends_false_alerts_and_has_another_stat
 fn a_member_that_was_removed_while_it_had_no_network_leaves_and_returns_without_false_alerts() {
     // The network returns at different points of the member's retries.
     for seed in 0..12 {
-        let mut world = World::formed(seed, 3, Settings::default());
+        let destination = [Destination::Cluster, Destination::Influxdb][seed as usize % 2];
+        let mut world = World::formed(seed, 3, Settings { destination, ..Settings::default() });
         world.define(0, DEADMAN_TOPIC, "h", None);
         world.define_tasks(1);
         world.run(30 * SECOND);
@@ -268,7 +233,10 @@ fn a_member_that_was_removed_while_it_had_no_network_leaves_and_returns_without_
         world.run(60 * SECOND);
         let alerts =
             || world.observed.events.iter().filter(|(name, _)| &*name.topic == DEADMAN_TOPIC);
-        assert!(alerts().count() > 0, "seed {seed}: without a network, all hosts seem silent");
+        // A member that cannot reach its InfluxDB suspends the `deadman` instead.
+        if destination == Destination::Cluster {
+            assert!(alerts().count() > 0, "seed {seed}: without a network, all hosts seem silent");
+        }
         let sent: Vec<_> = alerts()
             .filter(|(_, event)| !event.arrivals.is_empty())
             .map(|(name, _)| name)

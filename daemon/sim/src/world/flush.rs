@@ -13,69 +13,103 @@ use rpc::WriteKind;
 use super::{Happening, World};
 use crate::fleet::{Batch, Fate};
 use crate::network::random_below;
-use crate::node::until_multiple;
+use crate::node::{running, until_multiple};
 use crate::rules::DEADMAN_INTERVAL;
 use crate::runner::Job;
-use crate::truth::Truth;
-use crate::write::{Inflow, Write};
+use crate::write::{Inflow, Output, Write};
 
 /// A write is repeated within this time.
 const REPEAT_TIME: Duration = Duration::from_secs(10);
 
 impl World {
-    /// Sends the buffer of a writer until a request fails.
+    /// Sends each buffer of a writer until one of its requests fails.
     pub(super) fn flush(&mut self, host: usize) {
         let now = self.now;
         let next = self.data_mut().fleet.begin_flush(host, now);
         self.schedule(next, Happening::Flush(host));
+
+        let mut outputs = self.settings.destination.outputs().to_vec();
         let mut is_first = true;
-        while let Some((batch, fate)) = self.data_mut().fleet.next_request(host, now) {
+        while !outputs.is_empty()
+            && let Some((batches, fate)) = self.data_mut().fleet.next_requests(host, &outputs, now)
+        {
             if !is_first {
                 self.observed.bursts.push((now, host));
             }
             is_first = false;
-            let batch = Arc::new(batch);
-            let is_accepted = match fate {
-                Fate::Arrives => self.post(&batch),
-                Fate::Lost => false,
-                Fate::Abandoned(delay) => {
-                    self.network.counts.add("request-abandoned", 1);
-                    self.schedule(delay, Happening::Abandoned(batch));
-                    return;
+            for batch in batches.into_iter().map(Arc::new) {
+                if self.send_request(&batch, fate) {
+                    self.data_mut().fleet.handle_accepted(&batch);
+                } else {
+                    outputs.retain(|output| *output != batch.output);
                 }
-            };
-            if !is_accepted {
-                self.network.counts.add("request-lost", 1);
-                return;
             }
-            self.data_mut().fleet.handle_accepted(&batch);
         }
+    }
+
+    /// Returns true if the writer learns that its request was accepted.
+    fn send_request(&mut self, batch: &Arc<Batch>, fate: Fate) -> bool {
+        let is_accepted = match fate {
+            Fate::Arrives => self.post(batch),
+            Fate::Lost => false,
+            Fate::Abandoned(delay) => {
+                self.network.counts.add("request-abandoned", 1);
+                self.schedule(delay, Happening::Abandoned(batch.clone()));
+                return false;
+            }
+        };
+        if !is_accepted {
+            self.network.counts.add("request-lost", 1);
+        }
+        is_accepted
     }
 
     /// Returns true if InfluxDB or a member has accepted a request.
     pub(super) fn post(&mut self, batch: &Arc<Batch>) -> bool {
-        if self.settings.has_influxdb() {
-            if self.influxdb.is_down {
-                return false;
-            }
-            self.influxdb.write(batch);
-            let write = self.accept(batch.clone(), WriteKind::Subscription);
-            (0..self.nodes.len()).for_each(|n| self.send_write(n, &write));
-            return true;
+        match batch.output {
+            Output::Influxdb => self.post_to_influxdb(batch),
+            Output::Cluster => self.post_to_cluster(batch),
         }
+    }
+
+    fn post_to_influxdb(&mut self, batch: &Arc<Batch>) -> bool {
+        if self.influxdb.is_down {
+            return false;
+        }
+        self.influxdb.write(batch);
+        self.accept(batch);
+        if self.settings.has_subscriptions() {
+            let write = Write { kind: WriteKind::Subscription, batch: batch.clone() };
+            (0..self.nodes.len()).for_each(|n| self.send_write(n, &write));
+        }
+        true
+    }
+
+    fn post_to_cluster(&mut self, batch: &Arc<Batch>) -> bool {
         let mut members = self.hosts(|world, n| {
             world.has_cluster(n) && !world.nodes[n].stopping && !world.network.offline.contains(&n)
         });
         members.shuffle(&mut self.rng);
-        // The writer abandons its request to a paused member, and tries the next one.
+        // The writer abandons its request to a paused member, and tries the next one. It does the
+        // same after a refusal.
         for n in members {
-            let answers = self.nodes[n].is_up();
+            let accepts = self.nodes[n].is_up() && !self.is_known_as_removed(n);
             self.work(n, Job::Forward(batch.clone()));
-            if answers {
+            if accepts {
                 return true;
             }
         }
         false
+    }
+
+    /// True if another member would refuse a forwarded write, because its sender was removed.
+    fn is_known_as_removed(&self, n: usize) -> bool {
+        running(&self.nodes).any(|(other, member)| {
+            self.nodes[other].is_up()
+                && self.network.connects(n, other)
+                && self.lists(n, other) == Some(true)
+                && member.roster().removed(&self.nodes[n].id).is_some()
+        })
     }
 
     /// Handles a request to `/cluster`.
@@ -85,7 +119,8 @@ impl World {
         let contact = &self.nodes[n].runner.log.contact;
         others.retain(|callee| callee.is_up || contact.may_be_up(callee.member));
         self.network.counts.add("request-forwarded", 1);
-        let write = self.accept(batch, WriteKind::Cluster);
+        self.accept(&batch);
+        let write = Write { kind: WriteKind::Cluster, batch };
         for callee in others {
             if let Some(other) = self.host_of(callee.member)
                 && self.network.connects(n, other)
@@ -97,22 +132,13 @@ impl World {
         self.ingest(n, &write);
     }
 
-    fn accept(&mut self, batch: Arc<Batch>, kind: WriteKind) -> Write {
-        self.update_truths(|truth, now| truth.handle_batch(now, &batch));
-        Write { kind, batch }
-    }
-
-    pub(super) fn count_beats(&mut self) {
-        self.schedule(until_multiple(self.now, DEADMAN_INTERVAL), Happening::CountBeats);
-        self.update_truths(Truth::count_beats);
-    }
-
-    /// Records the events that follow from an update of the truth about each task.
-    fn update_truths(&mut self, update: impl Fn(&mut Truth, Duration)) {
+    /// Records what follows from a batch that InfluxDB or a member has accepted.
+    fn accept(&mut self, batch: &Batch) {
         let now = self.now;
+        self.observed.beats.note_batch(now, batch);
         let mut events = Vec::new();
         for truth in self.data_mut().truths.values_mut() {
-            update(truth, now);
+            truth.handle_batch(now, batch);
             events.append(&mut truth.events);
         }
         for (name, due) in events {
@@ -122,8 +148,11 @@ impl World {
     }
 
     fn send_write(&mut self, n: usize, write: &Write) {
-        // A `deadman` counts by arrival, so its truth needs each write to fall into one interval.
-        let spread = self.settings.spread.min(until_multiple(self.now, DEADMAN_INTERVAL));
+        // No `deadman` can count a write that is still on its way. So a healthy one arrives within
+        // the same interval, also by the clock of this member.
+        let wall = Duration::from_nanos(self.nodes[n].wall(self.now).0.unsigned_abs());
+        let rests = [self.now, wall].map(|now| until_multiple(now, DEADMAN_INTERVAL));
+        let spread = rests.into_iter().fold(self.settings.spread, Duration::min);
         let mut delay = random_below(&mut self.rng, spread);
         let mut count = |name| self.network.counts.add(name, 1);
         match self.nodes[n].inflow {

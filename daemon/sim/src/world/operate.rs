@@ -11,10 +11,13 @@ use model::{MemberId, Str, Time};
 use rand::seq::SliceRandom as _;
 use rpc::{ClusterState, Frame, Header, Request};
 
+use super::queries::QUERY_TIME;
 use super::tasks::{FIRST_VERSION, HAND_OVER_TIMEOUT};
 use super::{Happening, UnsavedEvent, World, addresses, member_id, new_cluster};
-use crate::node::Backup;
+use crate::node::{Backup, since_start};
 use crate::observed::EventName;
+use crate::pings::{BYPASS_NOTICED, RETRY_INTERVAL};
+use crate::rules::DEADMAN_INTERVAL;
 use crate::runner::Runner;
 
 /// A handler that is defined and deleted while its topic has events. Its deliveries are not
@@ -111,6 +114,22 @@ impl World {
         }
     }
 
+    pub(crate) fn stop_influxdb(&mut self) {
+        self.influxdb.is_down = true;
+        let end = if self.settings.has_subscriptions() {
+            Duration::MAX
+        } else {
+            self.now + BYPASS_NOTICED
+        };
+        self.observed.beats.suspend(self.now..end);
+    }
+
+    pub(crate) fn start_influxdb(&mut self) {
+        self.influxdb.is_down = false;
+        // Members learn of it by their next ping.
+        self.observed.beats.resume(self.now + RETRY_INTERVAL + QUERY_TIME);
+    }
+
     /// Sets the offset of a host's wall clock, in nanoseconds.
     pub(crate) fn set_skew(&mut self, n: usize, skew: i64) {
         let node = &mut self.nodes[n];
@@ -171,6 +190,7 @@ impl World {
         if taken(self) == before {
             return;
         }
+        self.note_interval(n, &name);
         let seen = self.observed.event(&name);
         seen.raised.get_or_insert((self.now, n));
         let node = &self.nodes[n];
@@ -203,7 +223,18 @@ impl World {
         let name = EventName::from(&Event::new(correction.topic.clone(), correction.body.clone()));
         self.say(|| format!("m{n} proposes the correction {name}"));
         self.observed.event(&name).raised.get_or_insert((self.now, n));
+        self.note_interval(n, &name);
         self.input(n, Input::Correct(correction));
+    }
+
+    /// Records which interval an event of a `deadman` is about. Its member's clock may be wrong.
+    fn note_interval(&mut self, n: usize, name: &EventName) {
+        if name.is_deadman() {
+            let node = &self.nodes[n];
+            let time = name.at.min(node.wall(self.now).0);
+            let end = time - time % DEADMAN_INTERVAL.as_nanos() as i64;
+            self.observed.event(name).intervals.insert(since_start(end - node.skew));
+        }
     }
 
     /// Sends forged messages in the name of another member, and ignores the response.

@@ -62,10 +62,13 @@ impl World {
         let is_removed =
             member.is_some_and(|member| member.roster().removed(&header.from).is_some());
         let id = self.nodes[callee].id;
-        let now = Instant::from(self.moment(callee));
+        let now = self.moment(callee);
         let job = match (request, failure) {
             (Request::Compare(request), _) if is_authorized => {
-                Job::Page(id, Some(self.nodes[callee].runner.log.serve(now, request)))
+                let runner = &mut self.nodes[callee].runner;
+                let mut page = runner.log.serve(now.into(), request);
+                page.influxdb_up_for = runner.pings.up_for(now);
+                Job::Page(id, Some(page))
             }
             (Request::Compare(_), _) if is_removed => Job::Removal(id),
             (Request::State(request), Job::Supply(task, start, _)) if is_authorized => {
@@ -165,7 +168,7 @@ impl World {
     fn adopt(&mut self, n: usize, id: &Str, from: MemberId, copy: &TaskState) -> Option<State> {
         let now = self.moment(n);
         let node = &mut self.nodes[n];
-        node.runner.log.merge(now.into(), from, &copy.page, |_| true);
+        node.runner.log.merge(now.into(), from, &copy.page, |_| self.settings.has_subscriptions());
         let task = node.runner.tasks.get_mut(id)?;
         let is_starting = !task.replica.has_state();
         if node.is_upgraded && self.now < node.since + MEMORY {

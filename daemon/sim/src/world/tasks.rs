@@ -7,9 +7,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use alert::{Event, EventState};
-use engine::{Effect, Plan};
+use engine::{Effect, Outage, Plan, TaskInput};
 use member::{Input, Member, NextSource, TaskStarted};
-use model::Str;
+use model::{Str, Time};
 use rand::Rng as _;
 use replica::{COMPARE_INTERVAL, Output, Replica, State, Stop, TaskSpec};
 use rpc::SpecKey;
@@ -19,6 +19,7 @@ use crate::fleet::{FLUSH_INTERVAL, Fleet};
 use crate::host::{COLLECT_INTERVAL, HOSTS};
 use crate::network::random_below;
 use crate::node::{since_start, true_time, until_multiple};
+use crate::pings::Pings;
 use crate::rules;
 use crate::runner::{Job, SimulatedTask, Supply};
 use crate::truth::Truth;
@@ -48,12 +49,24 @@ pub(crate) struct Data {
     pub(crate) truths: BTreeMap<Str, Truth>,
 }
 
-/// What a task can read from its member.
-pub(super) struct Topics<'a>(pub(super) &'a Member);
+/// What a task can read from its process.
+struct TaskWorld<'a> {
+    member: &'a Member,
+    pings: &'a Pings,
+    now: Time,
+}
 
-impl engine::World for Topics<'_> {
+impl engine::World for TaskWorld<'_> {
     fn topic_state(&self, topic: &str, id: &str) -> Option<EventState> {
-        self.0.topics().stored(topic, id)
+        self.member.topics().stored(topic, id)
+    }
+
+    fn outage(&self, _: &TaskInput, since: Time) -> Option<Outage> {
+        self.pings.outage(self.now, since)
+    }
+
+    fn claim_outage_report(&self, _: &Str, id: &Str) -> bool {
+        self.pings.claim_report(id)
     }
 }
 
@@ -62,7 +75,8 @@ impl World {
     pub(crate) fn define_tasks(&mut self, count: usize) {
         let tasks: Vec<Str> = (0..count).map(|n| format!("t{n}").into()).collect();
         let first = self.now + START_TIME + until_multiple(self.now + START_TIME, COLLECT_INTERVAL);
-        let fleet = Fleet::new(self.rng.next_u64(), &tasks, first);
+        let fleet =
+            Fleet::new(self.rng.next_u64(), &tasks, self.settings.destination.outputs(), first);
         self.data = Some(Data {
             plans: BTreeMap::new(),
             tasks: tasks.clone(),
@@ -75,7 +89,6 @@ impl World {
             let inline = task.handlers().into_iter().next().map(|(topic, _)| topic);
             self.data_mut().truths.insert(id.clone(), Truth::new(id, inline));
         }
-        self.count_beats();
         for host in 0..HOSTS {
             let phase = random_below(&mut self.rng, FLUSH_INTERVAL.start);
             self.agenda.add(first + phase, Happening::Flush(host));
@@ -100,6 +113,7 @@ impl World {
             let phase = random_below(&mut self.rng, COMPARE_INTERVAL);
             self.later(n, phase, Job::Compare);
             self.later(n, SNAPSHOT_INTERVAL, Job::Save);
+            self.ping(n);
             self.probe(n);
             self.work(n, Job::Place { repeats: true });
         }
@@ -128,7 +142,9 @@ impl World {
             Job::CompareLevels(levels) => self.compare_levels(n, &levels),
             Job::Page(from, page) => self.handle_page(n, from, page),
             Job::Removal(from) => self.handle_removal(n, from),
-            Job::Probed(found) => self.handle_probed(n, found),
+            Job::Probed { found, deadline } => self.handle_probed(n, found, deadline),
+            Job::Ping => self.ping(n),
+            Job::Pinged => self.handle_pinged(n),
             Job::Place { repeats } => {
                 if repeats {
                     self.later(n, PLACEMENT_INTERVAL, job);
@@ -282,9 +298,10 @@ impl World {
         let now = self.moment(n);
         let node = &mut self.nodes[n];
         let Some(member) = &node.member else { return };
+        let world = TaskWorld { member, pings: &node.runner.pings, now: now.wall };
         for task in node.runner.tasks.values_mut() {
             task.replica.check(now.into(), &node.runner.log);
-            task.replica.compare_levels(now, levels, &Topics(member));
+            task.replica.compare_levels(now, levels, &world);
         }
         self.run_tasks(n);
     }
@@ -301,7 +318,8 @@ impl World {
             let Some(member) = &node.member else { return };
             let Some(task) = node.runner.tasks.get_mut(id) else { return };
             task.replica.check(now.into(), &node.runner.log);
-            let has_stepped = task.replica.step(now, usize::MAX, &Topics(member));
+            let world = TaskWorld { member, pings: &node.runner.pings, now: now.wall };
+            let has_stepped = task.replica.step(now, usize::MAX, &world);
             let outputs: Vec<_> = std::iter::from_fn(|| task.replica.poll_output()).collect();
             let wake = task
                 .replica

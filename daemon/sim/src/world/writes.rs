@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use member::{Callee, Input};
 use replica::{COMPARE_INTERVAL, Instant, Peer, Points};
-use rpc::{LogPage, Request};
+use rpc::{LogPage, Request, WriteKind};
 
 use super::World;
 use crate::rules::DBRP;
@@ -19,10 +19,15 @@ const WAKE_TIME: Duration = Duration::from_millis(2);
 impl World {
     /// Logs a write and passes it to the tasks.
     pub(super) fn ingest(&mut self, n: usize, write: &Write) {
+        self.observed.beats.note_batch(self.now, &write.batch);
         let now = Instant::from(self.moment(n));
         let node = &mut self.nodes[n];
         let times = write.batch.collections.iter().map(|collection| collection.time);
-        node.runner.newest = times.fold(node.runner.newest, Duration::max);
+        node.runner.note_newest(times.max().unwrap_or_default());
+        if write.kind == WriteKind::Cluster {
+            node.runner.pings.note_write(node.wall(self.now));
+        }
+
         if node.runner.tasks.is_empty() && !node.runner.log.is_shared(std::slice::from_ref(&DBRP)) {
             return;
         }
@@ -44,6 +49,9 @@ impl World {
         let now = Instant::from(self.moment(n));
         let node = &mut self.nodes[n];
         let Some(member) = &node.member else { return };
+        for task in node.runner.tasks.keys() {
+            self.observed.beats.note_running(self.now, task);
+        }
         let requests = node.runner.log.tick(now);
         let found = member.others();
         let peer = |other: &Callee| Peer { id: other.member, is_up: other.is_up };
@@ -62,8 +70,12 @@ impl World {
     }
 
     pub(super) fn handle_page(&mut self, n: usize, from: model::MemberId, page: Option<LogPage>) {
-        let now = Instant::from(self.moment(n));
-        self.nodes[n].runner.log.handle_page(now, from, page, |_| true);
+        let now = self.moment(n);
+        let runner = &mut self.nodes[n].runner;
+        if let Some(page) = &page {
+            runner.pings.note_up_elsewhere(now.wall, page.influxdb_up_for);
+        }
+        runner.log.handle_page(now.into(), from, page, |_| self.settings.has_subscriptions());
         self.compared(n);
     }
 
