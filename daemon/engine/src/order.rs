@@ -67,7 +67,7 @@ pub(crate) struct Role {
     /// The stage's node merges the batches of all groups, so each group counts as one series of a
     /// single group.
     pub(crate) merges_groups: bool,
-    /// The stage's branch writes points and raises no alert, so all old points pass.
+    /// The stage's branch writes points, and has no alert and no total, so all old points pass.
     pub(crate) keeps_stale: bool,
 }
 

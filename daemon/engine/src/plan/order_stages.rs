@@ -44,6 +44,8 @@ struct Branch {
     has_state: bool,
     alerts: bool,
     writes: bool,
+    /// The branch has a total that never ends, and that one repeated point would spoil for good.
+    has_total: bool,
 }
 
 impl Plan {
@@ -69,7 +71,7 @@ impl Plan {
                     is_first: orders[*parent] == Order::Arrival,
                     combines: matches!(ordering, Ordering::Combines | Ordering::Regroups),
                     merges_groups: ordering == Ordering::Regroups,
-                    keeps_stale: branch.writes && !branch.alerts,
+                    keeps_stale: branch.writes && !branch.alerts && !branch.has_total,
                 })
             };
             stages.push(node.parents().iter().map(role).collect());
@@ -114,11 +116,13 @@ impl Plan {
                     || !matches!(ordering, Ordering::Ignores | Ordering::Regroups),
                 alerts: matches!(node.kind.label, "alert" | "k8s_autoscale"),
                 writes: matches!(node.kind.label, "influxdb_out" | "kapacitor_loopback"),
+                has_total: node.kind.label == "cumulativeSum" && node.provides == Edge::Stream,
             };
             for child in node.children.iter().map(|link| branches[link.node]) {
                 branch.has_state |= child.has_state;
                 branch.alerts |= child.alerts;
                 branch.writes |= child.writes;
+                branch.has_total |= child.has_total;
             }
             branches[node.id] = branch;
         }

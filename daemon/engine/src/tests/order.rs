@@ -345,6 +345,14 @@ fn a_branch_that_only_writes_keeps_a_backfill() {
 }
 
 #[test]
+fn a_total_that_is_only_written_does_not_count_a_late_retry() {
+    let script =
+        format!("var sum = {BY_HOST}|cumulativeSum('v')\nsum|influxDBOut().database('d')\nsum");
+    let writes = steady("a=1", 0..50, 0) + "45: a=1@0; 50: a=1@50";
+    assert_eq!(play(&script, &writes), "1@0 2@10 3@20 4@30 5@40 6@50 (1 repeated)");
+}
+
+#[test]
 fn a_deadman_counts_stale_points() {
     let script = format!("var m = {BY_HOST}\nm{THRESHOLD}\nm|deadman(0.0, 20s).stateChangesOnly()");
     let writes = steady("a=1", 0..40, 0) + &steady("a=1", 40..80, -7_200);
