@@ -64,15 +64,12 @@ struct Database {
     last_write: Option<Instant>,
     /// `None` unless InfluxDB has the writes that tasks get, and gaps are filled.
     watch: Option<Watch>,
-    /// Takes the place of `watch` while the database is polled.
-    polling: Option<Polling>,
 }
 
 impl Database {
     /// True if InfluxDB has the writes that come in this way.
     fn stores(&self, kind: WriteKind) -> bool {
         kind == WriteKind::Subscription
-            || (kind == WriteKind::Cluster && self.polling.is_some())
             || self.watch.as_ref().is_some_and(|watch| watch.way == kind)
     }
 }
@@ -90,6 +87,8 @@ pub struct WriteLog {
     databases: Vec<Database>,
     /// Indexes into `databases`.
     indexes: BTreeMap<Dbrp, usize>,
+    /// The databases that are polled. They have no [`Database::watch`].
+    polled: BTreeMap<Dbrp, Polling>,
     max_writes: usize,
 }
 
@@ -102,6 +101,7 @@ impl WriteLog {
             contact: Contact::default(),
             databases: Vec::new(),
             indexes: BTreeMap::new(),
+            polled: BTreeMap::new(),
             max_writes: MAX_WRITES,
         }
     }
@@ -121,7 +121,8 @@ impl WriteLog {
         let index = self.index_of(dbrp);
         self.known.add_own(now, index, fingerprint);
         self.databases[index].last_write = Some(now);
-        let is_stored = self.databases[index].stores(kind);
+        let is_stored = self.databases[index].stores(kind)
+            || (kind == WriteKind::Cluster && self.polled.contains_key(dbrp));
         let write = self.own.add(now, index, kind, fingerprint, is_stored);
         if write.is_shared() {
             let database = &mut self.databases[index];
@@ -282,9 +283,8 @@ impl WriteLog {
             ways.iter().map(|(dbrp, way)| (self.index_of(dbrp), *way)).collect();
         let has_contact = self.contact.has_peers() && !self.contact.is_cut_off();
         let mut due = Vec::new();
-        for (index, Database { dbrp, watch, polling, .. }) in self.databases.iter_mut().enumerate()
-        {
-            if polling.is_some() {
+        for (index, Database { dbrp, watch, .. }) in self.databases.iter_mut().enumerate() {
+            if self.polled.contains_key(dbrp) {
                 continue;
             }
             let way = ways.get(&index).copied();

@@ -68,7 +68,7 @@ impl WriteLog {
         let index = self.index_of(dbrp);
         let database = &mut self.databases[index];
         let outage = database.watch.take().map(|watch| watch.outage).unwrap_or_default();
-        database.polling.get_or_insert(Polling { outage, ..Polling::default() });
+        self.polled.entry(dbrp.clone()).or_insert(Polling { outage, ..Polling::default() });
         // All members read the same points, so one that was cut off can copy from the others.
         database.is_shared = true;
     }
@@ -85,21 +85,19 @@ impl WriteLog {
     }
 
     pub fn stop_polling(&mut self, dbrp: &Dbrp) {
-        let index = self.index_of(dbrp);
-        self.databases[index].polling = None;
+        self.polled.remove(dbrp);
     }
 
     /// The databases that are polled.
     pub fn polled(&self) -> impl Iterator<Item = &Dbrp> {
-        let polled = self.databases.iter().filter(|database| database.polling.is_some());
-        polled.map(|database| &database.dbrp)
+        self.polled.keys()
     }
 
     /// Logs a part of a poll. Its points, and the parts of one kind, must be in order of time.
     pub fn add_polled(&mut self, now: Instant, dbrp: &Dbrp, polled: Polled) -> Logged {
         self.expire(now);
         let index = self.index_of(dbrp);
-        if let Some(polling) = &mut self.databases[index].polling {
+        if let Some(polling) = self.polled.get_mut(dbrp) {
             polling.last_points = Some(now);
         }
         // No other member has this write, so any unique fingerprint will do.
@@ -110,8 +108,7 @@ impl WriteLog {
     /// Lets the clocks of tasks run up to the start of a poll. They also pass one that has failed,
     /// so the driver must report that time as an outage to each `deadman`.
     pub fn end_poll(&mut self, now: Instant, dbrp: &Dbrp, report: PollReport) {
-        let index = self.index_of(dbrp);
-        let Some(polling) = &mut self.databases[index].polling else { return };
+        let Some(polling) = self.polled.get_mut(dbrp) else { return };
         polling.last_poll = Some(report);
         let probe = if report.has_failed { Probe::Unreachable } else { Probe::Nothing };
         polling.outage.handle_probe(now, probe);
@@ -130,6 +127,6 @@ impl WriteLog {
     }
 
     pub(super) fn pollings<'a>(&'a self, dbrps: &'a [Dbrp]) -> impl Iterator<Item = &'a Polling> {
-        self.databases(dbrps).filter_map(|database| database.polling.as_ref())
+        dbrps.iter().filter_map(|dbrp| self.polled.get(dbrp))
     }
 }
