@@ -13,8 +13,10 @@ use axum::http::{HeaderValue, header};
 use axum::middleware::from_fn_with_state;
 use axum::response::Response;
 use axum::routing::any;
+use futures::future::BoxFuture;
 use host::access::listener::rejections::Rejections;
-use host::access::listener::{ConnectionInfo, bodies};
+use host::access::listener::{ConnectionInfo, Responder, bodies};
+use host::access::tls::ClientCertificates;
 use host::system::clock;
 use member::{Command, Input};
 use model::{MemberId, Str};
@@ -47,7 +49,46 @@ struct Caller {
     connection: Arc<ConnectionInfo>,
 }
 
-pub(crate) fn router(port: Port) -> Router {
+/// Serves both kinds of connection to the port.
+pub(crate) struct Server {
+    port: Port,
+    router: Arc<Router>,
+}
+
+impl Server {
+    pub(crate) fn new(port: Port) -> Self {
+        Self { router: Arc::new(router(port.clone())), port }
+    }
+}
+
+impl Responder for Server {
+    fn respond(self: Arc<Self>, request: axum::extract::Request) -> BoxFuture<'static, Response> {
+        self.router.clone().respond(request)
+    }
+
+    /// Takes only the valid writes of known peers. A caller repeats any other over HTTP, where it
+    /// gets the reason for the refusal.
+    fn respond_framed<'a>(
+        &'a self,
+        certificates: &'a ClientCertificates,
+        request: Vec<u8>,
+    ) -> BoxFuture<'a, Option<Vec<u8>>> {
+        Box::pin(async move {
+            let app = &self.port.app;
+            if !app.credentials.permits(Call::Write, certificates) {
+                return None;
+            }
+            match rpc::decode_request(Call::Write.path(), &request) {
+                Ok((header, Request::Write(write))) if app.member.is_from_peer(&header) => {
+                    Some(rpc::encode_answer(&self.port.take_write(write).await))
+                }
+                _ => None,
+            }
+        })
+    }
+}
+
+fn router(port: Port) -> Router {
     let permits = Arc::new(Semaphore::new(MAX_INBOUND_CALLS));
     let measure = from_fn_with_state(port.app.bodies.clone(), bodies::measure);
     let writes = Router::new().route(Call::Write.path(), any(answer)).route_layer(measure);

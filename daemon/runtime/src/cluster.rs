@@ -13,6 +13,7 @@ pub mod overrides;
 pub mod probe;
 pub mod remote_log;
 pub mod seeds;
+mod write_connections;
 
 use std::io;
 use std::net::SocketAddr;

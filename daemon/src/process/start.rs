@@ -245,7 +245,7 @@ fn listen_on_udp(app: &App) -> anyhow::Result<Vec<UdpListener>> {
 type Server = (watch::Sender<bool>, JoinHandle<()>);
 
 fn serve_rpc(app: &Arc<App>, problems: &Arc<Problems>, socket: TcpListener) -> Server {
-    let router = rpc_port::router(rpc_port::Port {
+    let responder = rpc_port::Server::new(rpc_port::Port {
         app: app.clone(),
         problems: problems.clone(),
         followers: Arc::default(),
@@ -259,7 +259,7 @@ fn serve_rpc(app: &Arc<App>, problems: &Arc<Problems>, socket: TcpListener) -> S
     let grace = Duration::from_secs(1);
     let (stop, stops) = watch::channel(false);
     let rejections = app.rpc_rejections.clone();
-    let server = serve(socket, router, limits, tls, rejections, stops, grace);
+    let server = serve(socket, responder, limits, tls, rejections, stops, grace);
     (stop, tokio::spawn(server))
 }
 

@@ -72,6 +72,26 @@ async fn points_written_to_one_member_reach_all_and_their_alert_is_sent_once() {
     }
 }
 
+/// Small writes have a connection of their own, unless that is in use or broken.
+#[tokio::test(flavor = "multi_thread")]
+async fn small_large_and_concurrent_writes_each_arrive_once_also_after_a_restart() {
+    let mut members = cluster(2).await;
+    for _ in 0..2 {
+        let mut written = 0;
+        for sizes in [&[1][..], &[1, 1, 1, 1], &[10_000, 1]].repeat(10) {
+            let write = async |lines: &usize| {
+                let body = "cpu value=1\n".repeat(*lines);
+                request(members[0].http(), "POST", V1, &[], body.as_bytes()).await.success();
+            };
+            futures::future::join_all(sizes.iter().map(write)).await;
+            written += sizes.iter().sum::<usize>();
+            assert_eq!(received(&members[1]).await, written as u64);
+        }
+        members[1].restart().await;
+        all_see(&members.iter().collect::<Vec<_>>(), 2).await;
+    }
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn a_member_that_is_away_misses_points_which_is_counted() {
     let mut members = cluster(3).await;

@@ -4,6 +4,7 @@
 //! does not affect the others.
 
 pub mod bodies;
+pub mod framed;
 mod limiter;
 pub mod rejections;
 mod self_wake;
@@ -51,6 +52,15 @@ const CONNECTION_BYTES: usize = 32 << 10;
 /// Answers the requests of a port.
 pub trait Responder: Send + Sync + 'static {
     fn respond(self: Arc<Self>, request: Request) -> BoxFuture<'static, Response>;
+
+    /// Answers a request on a [`framed`] connection. `None` closes the connection.
+    fn respond_framed<'a>(
+        &'a self,
+        _certificates: &'a ClientCertificates,
+        _request: Vec<u8>,
+    ) -> BoxFuture<'a, Option<Vec<u8>>> {
+        std::future::ready(None).boxed()
+    }
 }
 
 impl Responder for Router {
@@ -216,6 +226,9 @@ impl Server {
         };
         let handshake = timeout(self.limits.header_time, acceptor.accept(stream)).await;
         let error = match handshake.unwrap_or_else(|elapsed| Err(elapsed.into())) {
+            Ok((stream, chain)) if stream.get_ref().1.alpn_protocol() == Some(framed::PROTOCOL) => {
+                return Box::pin(self.framed_requests(stream, permit, chain)).await;
+            }
             Ok((stream, chain)) => return self.requests(stream, peer, permit, chain).await,
             Err(error) => error,
         };
@@ -229,6 +242,30 @@ impl Server {
                 &peer,
                 "it uses plain HTTP: give it an https:// address",
             );
+        }
+    }
+
+    async fn framed_requests(
+        &self,
+        mut stream: impl AsyncRead + AsyncWrite + Unpin,
+        permit: &Permit,
+        certificates: ClientCertificates,
+    ) {
+        let mut stop = self.stop.clone();
+        let mut stopped = std::pin::pin!(stop.wait_for(|stop| *stop).map(drop));
+        loop {
+            let received = tokio::select! {
+                received = timeout(framed::IDLE_TIME, framed::receive(&mut stream)) => received,
+                () = &mut stopped => return,
+            };
+            let Ok(Ok(request)) = received else { return };
+
+            let _in_flight = permit.begin_request();
+            let response = self.responder.respond_framed(&certificates, request).await;
+            let Some(response) = response else { return };
+            if framed::send(&mut stream, &response).await.is_err() {
+                return;
+            }
         }
     }
 

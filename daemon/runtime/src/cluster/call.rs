@@ -9,6 +9,7 @@ use member::CallError;
 use rpc::{Answer, Call, Header, Refusal, Request};
 
 use super::credentials::Credentials;
+use super::write_connections::WriteConnections;
 
 /// Content type of calls and responses. It distinguishes an RPC port from an HTTP API.
 pub const CONTENT_TYPE: &str = "application/vnd.kapacitor.rpc";
@@ -27,7 +28,7 @@ pub struct Caller {
     pub rejections: Arc<Rejections>,
 }
 
-/// The HTTP clients for calls.
+/// The clients for calls.
 pub(super) struct Clients {
     general: reqwest::Client,
     /// The client for the reports and syncs of the member machine. A connection runs on the runtime
@@ -37,6 +38,7 @@ pub(super) struct Clients {
     /// its connection, which is replaced as soon as packets get lost, instead of waiting for TCP to
     /// resend them.
     comparing: reqwest::Client,
+    pub(super) writing: Arc<WriteConnections>,
 }
 
 impl Clients {
@@ -44,6 +46,7 @@ impl Clients {
         Ok(Self {
             general: http2(tls.clone(), PING_INTERVAL)?,
             reporting: http2(tls.clone(), PING_INTERVAL)?,
+            writing: Arc::new(WriteConnections::new(tls.clone())),
             comparing: http2(tls, Call::Compare.deadline())?,
         })
     }
@@ -94,8 +97,17 @@ impl Caller {
         request: &Request,
     ) -> Result<Answer, CallError> {
         let call = request.call();
-        let client = self.credentials.client(call);
         let body = rpc::encode_request(header, request);
+        if call == Call::Write
+            && let Some(response) = self.credentials.write_connections().exchange(to, &body).await
+        {
+            return decode(call, &response);
+        }
+        Box::pin(self.post(to, call, body)).await
+    }
+
+    async fn post(&self, to: &str, call: Call, body: Vec<u8>) -> Result<Answer, CallError> {
+        let client = self.credentials.client(call);
         let url = format!("https://{to}{}", call.path());
         let sent = client.post(url).header("Content-Type", CONTENT_TYPE).body(body).send().await;
         let mut response = match sent {
@@ -117,7 +129,7 @@ impl Caller {
                 Err(error) => return self.failure(to, error),
             }
         }
-        rpc::decode_answer(call, &body).map_err(|e| CallError::NotRpc(e.to_string()))
+        decode(call, &body)
     }
 
     fn failure(&self, to: &str, error: reqwest::Error) -> Result<Answer, CallError> {
@@ -142,6 +154,10 @@ impl Caller {
             CallError::Lost(text)
         })
     }
+}
+
+fn decode(call: Call, response: &[u8]) -> Result<Answer, CallError> {
+    rpc::decode_answer(call, response).map_err(|error| CallError::NotRpc(error.to_string()))
 }
 
 /// True if the peer has sent a TLS alert. In TLS 1.3 the server verifies our certificate after our

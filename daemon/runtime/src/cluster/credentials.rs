@@ -4,6 +4,7 @@
 //! delivers the cluster key. The code grants nothing else. After that call the member authenticates
 //! like any other.
 
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use gossip::Key;
@@ -13,6 +14,7 @@ use rpc::Call;
 use tokio::sync::watch;
 
 use super::call::Clients;
+use super::write_connections::WriteConnections;
 
 /// How long the code of an invitation is valid.
 const INVITATION_LIFETIME: Duration = Duration::from_hours(1);
@@ -60,6 +62,10 @@ impl Credentials {
     /// The client for calls to members.
     pub(crate) fn client(&self, call: Call) -> reqwest::Client {
         self.state().clients.of(call)
+    }
+
+    pub(super) fn write_connections(&self) -> Arc<WriteConnections> {
+        self.state().clients.writing.clone()
     }
 
     /// True if the keys come from the configuration.

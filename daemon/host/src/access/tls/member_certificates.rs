@@ -23,6 +23,7 @@ use rustls_pki_types::{CertificateDer, PrivateKeyDer, PrivatePkcs8KeyDer, Server
 use tokio_rustls::TlsAcceptor;
 
 use super::Acceptor;
+use crate::access::listener::framed;
 
 /// The name in the certificate of every member.
 const NAME: &str = "member.kapacitor";
@@ -76,8 +77,8 @@ pub fn keyed(keys: &[Key]) -> anyhow::Result<MemberTls> {
         .with_custom_certificate_verifier(Arc::new(AnyHost(of_keys)))
         .with_client_auth_cert(chain, private())?;
     client.resumption = Resumption::disabled();
-    server.alpn_protocols = vec![b"h2".to_vec()];
-    client.alpn_protocols.clone_from(&server.alpn_protocols);
+    server.alpn_protocols = vec![b"h2".to_vec(), framed::PROTOCOL.to_vec()];
+    client.alpn_protocols = vec![b"h2".to_vec()];
     let tls = TlsAcceptor::from(Arc::new(server));
     let acceptor = Acceptor { tls, members: Some(of_members), invitation: None };
     Ok(MemberTls { acceptor, client })
