@@ -240,7 +240,7 @@ impl Ingest {
 
     /// Counts the points of a measurement that a poll has found for the first time.
     pub(crate) fn count_polled(&self, dbrp: &Dbrp, measurement: &Str, count: usize, newest: Time) {
-        self.received.lock().add(dbrp, true, std::iter::once((measurement, count)));
+        self.received.lock().add(dbrp, true, None, std::iter::once((measurement, count)));
         self.newest.note_polled(dbrp, measurement, newest, clock::now());
     }
 
@@ -417,18 +417,21 @@ impl Ingest {
 
     fn count<'a>(&self, dbrp: &Dbrp, points: impl Iterator<Item = (&'a Str, usize)>) {
         let is_wanted = self.is_wanted(&dbrp.0, &dbrp.1);
-        let mut received = self.received.lock();
-        received.add(dbrp, is_wanted, points);
-        received.note_push(dbrp, clock::instant());
+        self.received.lock().add(dbrp, is_wanted, Some(clock::instant()), points);
     }
 
     pub fn has_received(&self, dbrp: &Dbrp, measurement: &Str) -> bool {
-        self.received.lock().of(dbrp).is_some_and(|counts| counts.contains_key(measurement))
+        self.received.lock().has(dbrp, measurement)
     }
 
-    /// When points of a database last came in any other way than by polling.
+    /// When a measurement that tasks read last came in any other way than by polling.
     pub(crate) fn last_push(&self, dbrp: &Dbrp) -> Option<Instant> {
-        self.received.lock().last_push(dbrp)
+        let wanted = self.wanted_measurements(dbrp);
+        // The empty name stands for all that did not fit into the quota.
+        let is_wanted = |name: &Str| {
+            name.is_empty() || wanted.contains(&None) || wanted.contains(&Some(name.clone()))
+        };
+        self.received.lock().last_push(dbrp, is_wanted)
     }
 
     /// True if points were pushed, and all of them were meant for this member only.

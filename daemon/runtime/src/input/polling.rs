@@ -14,16 +14,21 @@ use engine::{READ_OVERLAP, USUAL_AGE};
 use host::config::Config;
 use host::system::clock;
 use host::system::memory::Share;
+use model::Time;
 use replica::Dbrp;
 use tokio::task::{AbortHandle, JoinSet};
 
-use self::cursor::Limits;
+use self::cursor::{Cursor, Limits};
 use self::poller::Poller;
 use super::catch_up::Reader;
 
 /// Without a subscription, a stored point is pushed within this time. Each output of Telegraf
 /// flushes at its own moment, by default every 10 s.
 pub(crate) const IN_BUFFER: Duration = Duration::from_secs(12);
+
+/// The first poll makes up for at most this time. A task that is younger than the others gets those
+/// points, too, and should not alert on the past.
+const MAX_LATE_START: model::Duration = model::Duration::from_secs(600);
 
 /// A poll may hold one point for this many bytes of the memory for tasks, but at most
 /// [`MAX_POINTS`]. A point takes about 600 bytes.
@@ -48,8 +53,9 @@ impl Pollers {
         Self { reader, limits, tasks: JoinSet::new(), running: BTreeMap::new() }
     }
 
-    /// Starts and stops pollers. Call it several times a second.
-    pub(crate) fn update(&mut self) {
+    /// Starts and stops pollers. Call it several times a second, with the time since which tasks
+    /// have read each database.
+    pub(crate) fn update(&mut self, wanted_since: &BTreeMap<Dbrp, Time>) {
         let sources = &self.reader.sources;
         let ingest = &sources.ingest;
         while self.tasks.try_join_next().is_some() {}
@@ -57,7 +63,7 @@ impl Pollers {
 
         // A member that has just started cannot know yet if there are writers.
         if clock::elapsed() >= IN_BUFFER {
-            for dbrp in ingest.wanted_dbrps().iter().filter(|dbrp| sources.needs_polling(dbrp)) {
+            for dbrp in wanted_since.keys().filter(|dbrp| sources.needs_polling(dbrp)) {
                 ingest.write_log.write().start_polling(dbrp);
             }
         }
@@ -73,7 +79,12 @@ impl Pollers {
                 ingest.write_log.write().stop_polling(&dbrp);
                 self.running.get(&dbrp).inspect(|task| task.abort());
             } else if !self.running.contains_key(&dbrp) {
-                let poller = Poller::new(self.reader.clone(), dbrp.clone(), self.limits);
+                // Tasks lack the points since they started, or since the pushes stopped.
+                let now = clock::both();
+                let last_push = ingest.last_push(&dbrp).map(|at| at.with_wall(now).wall);
+                let since = last_push.max(wanted_since.get(&dbrp).copied()).unwrap_or(now.wall);
+                let cursor = Cursor::new(since.max(now.wall.minus(MAX_LATE_START)), self.limits);
+                let poller = Poller::new(self.reader.clone(), dbrp.clone(), cursor);
                 self.running.insert(dbrp, self.tasks.spawn(poller.run()));
             }
         }

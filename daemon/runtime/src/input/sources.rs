@@ -27,6 +27,11 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
 /// A database has no writer if nothing was pushed for this long. CloudWatch writes every 5 minutes.
 const PUSH_TIMEOUT: Duration = Duration::from_mins(6);
+/// The same for a database that is not probed, where nothing else would notice that a single write
+/// by hand was no writer. Telegraf flushes every 10 s.
+const UNPROBED_PUSH_TIMEOUT: Duration = Duration::from_secs(15);
+/// A polled database is shown as pushed, too, for this long after a push.
+const PUSH_SHOWN: Duration = Duration::from_mins(1);
 
 #[derive(Clone)]
 pub struct Sources {
@@ -59,9 +64,8 @@ impl Sources {
 
     /// How the points of a database reach this member at present.
     pub fn arrival(&self, dbrp: &Dbrp) -> Arrival {
-        let is_pushed = self.is_pushed(dbrp);
         match self.is_polled(dbrp) {
-            true if is_pushed => Arrival::PolledAndPushed,
+            true if self.was_pushed_within(dbrp, PUSH_SHOWN) => Arrival::PolledAndPushed,
             true => Arrival::Polled,
             false if self.influxdbs.is_subscribed(dbrp) => Arrival::Subscription,
             false if self.ingest.last_push(dbrp).is_some() => Arrival::Pushed,
@@ -69,9 +73,14 @@ impl Sources {
         }
     }
 
-    /// True if a writer has sent points of this database within [`PUSH_TIMEOUT`].
+    /// True if a writer sends points of this database that tasks read.
     pub(crate) fn is_pushed(&self, dbrp: &Dbrp) -> bool {
-        self.ingest.last_push(dbrp).is_some_and(|at| clock::instant() < at + PUSH_TIMEOUT)
+        let is_probed = self.way(dbrp).is_some();
+        self.was_pushed_within(dbrp, if is_probed { PUSH_TIMEOUT } else { UNPROBED_PUSH_TIMEOUT })
+    }
+
+    fn was_pushed_within(&self, dbrp: &Dbrp, time: Duration) -> bool {
+        self.ingest.last_push(dbrp).is_some_and(|at| clock::instant() < at + time)
     }
 
     fn is_polled(&self, dbrp: &Dbrp) -> bool {
@@ -80,7 +89,7 @@ impl Sources {
 
     /// True if InfluxDB has this database, but neither it nor a writer sends its points.
     pub fn needs_polling(&self, dbrp: &Dbrp) -> bool {
-        !self.is_pushed(dbrp) && !self.has_subscription(dbrp) && self.influxdbs.has_all(dbrp, &[])
+        !self.has_subscription(dbrp) && self.influxdbs.has_all(dbrp, &[]) && !self.is_pushed(dbrp)
     }
 
     /// True if a write for all members must be refused, so that its writer moves to another one.
@@ -125,8 +134,8 @@ impl Sources {
         dbrps.map(|dbrp| (dbrp.clone(), self.measurements(&dbrp))).collect()
     }
 
-    /// Surveys the InfluxDBs once a minute, and when they or the needs of tasks change. Runs until
-    /// it is aborted.
+    /// Surveys the InfluxDBs once a minute, when one is back, and when they or the needs of tasks
+    /// change. Runs until it is aborted.
     pub async fn survey(self) {
         let mut interval = MIN_SURVEY_INTERVAL;
         loop {
@@ -142,8 +151,11 @@ impl Sources {
             let due = Instant::now() + interval;
             interval = MAX_SURVEY_INTERVAL.min(2 * interval);
             while Instant::now() < due {
+                let away = self.influxdbs.away().len();
                 sleep(CHECK_INTERVAL).await;
-                if !Arc::ptr_eq(&clients, &self.influxdbs.now()) || needs != self.needs() {
+                let is_back = self.influxdbs.away().len() < away;
+                if is_back || !Arc::ptr_eq(&clients, &self.influxdbs.now()) || needs != self.needs()
+                {
                     interval = MIN_SURVEY_INTERVAL;
                     break;
                 }

@@ -1,5 +1,7 @@
 //! Members that have only a URL and a login. `e2e/comparison` has the faults and uneven writers.
 
+use std::time::SystemTime;
+
 use e2e::{Influxd, http};
 
 use super::*;
@@ -73,6 +75,29 @@ fn a_reader_of_influxdb_1_polls_and_reports_no_host_while_it_may_not() {
     as_root("/query?q=GRANT+READ+ON+telegraf+TO+ann", "");
     write_until(CALM, "OK");
     sends(&member, &receiver, &[("hot a", "CRITICAL OK")]);
+}
+
+#[test]
+fn neither_stray_writes_nor_a_late_database_lose_points_and_a_dropped_one_is_a_problem() {
+    let influxdb = NewerInfluxdb::start(Version::Two);
+    influxdb.store.query("DROP DATABASE telegraf");
+    let mut member = influxdb.member(TOKEN);
+    member.run();
+    member.write("cpu,host=by-hand v=1,n=1i").expect("accepted");
+    member.define("hot", &format!("{CPU}{HOT}{EVENT}"));
+
+    // By the time that polling begins, this point is older than the usual overlap.
+    let time =
+        (SystemTime::UNIX_EPOCH.elapsed().expect("after 1970").as_secs() - 20) * 1_000_000_000;
+    influxdb.store.query("CREATE DATABASE telegraf");
+    influxdb.store.write("telegraf", &format!("cpu,host=a v=99,n=1i {time}"));
+    until("the point is polled", || {
+        member.write("unread v=1")?;
+        member.events("pages")?.remove("hot a").ok_or_else(|| "no alert".to_owned())
+    });
+
+    influxdb.store.query("DROP DATABASE telegraf");
+    reported(std::slice::from_ref(&member), &POLLING, || ());
 }
 
 #[test]

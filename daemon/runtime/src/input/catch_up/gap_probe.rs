@@ -52,13 +52,13 @@ impl Prober {
             while let Some(Ok(dbrp)) = probes.try_join_next() {
                 probing.remove(&dbrp);
             }
-            pollers.update();
             let dbrps = self.ingest.wanted_dbrps();
             self.note_writes(&dbrps);
             let way = |dbrp: &Dbrp| Some((dbrp.clone(), self.reader.sources.way(dbrp)?));
             let ways: Vec<_> = dbrps.iter().filter_map(way).collect();
             let since = |dbrp: &Dbrp| watched_since.get(dbrp).copied().unwrap_or(last_looked);
             watched_since = dbrps.iter().map(|dbrp| (dbrp.clone(), since(dbrp))).collect();
+            pollers.update(&watched_since);
             let due = self.ingest.write_log.write().watch(clock::instant(), &ways);
             for (dbrp, way) in ways {
                 if due.contains(&dbrp) && probing.insert(dbrp.clone()) {

@@ -53,7 +53,7 @@ pub enum PollError {
     Query(String),
     #[error("a poll has more points or series than fit into the memory")]
     TooLarge,
-    #[error("polls take longer than their interval")]
+    #[error("polls take over 10s, and deadman alerts are on hold while they take over 30s")]
     TooSlow,
 }
 

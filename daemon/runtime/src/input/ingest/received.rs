@@ -13,60 +13,68 @@ pub(super) type PointCounts = BTreeMap<(Str, Str, Str), u64>;
 
 #[derive(Default)]
 pub(super) struct Received {
-    counts: FxHashMap<Dbrp, FxHashMap<Str, u64>>,
+    counts: FxHashMap<Dbrp, FxHashMap<Str, Count>>,
     quota: NameQuota,
-    /// When each database in `counts` last got points that were not polled.
-    last_pushes: FxHashMap<Dbrp, Instant>,
+}
+
+#[derive(Default)]
+struct Count {
+    points: u64,
+    last_push: Option<Instant>,
+}
+
+impl Count {
+    fn add(&mut self, points: usize, pushed: Option<Instant>) {
+        self.points += points as u64;
+        self.last_push = self.last_push.max(pushed);
+    }
 }
 
 impl Received {
     /// Adds the points of a write. Names that do not fit into the quota count as empty, except for
-    /// those of a database that `is_wanted` by a task.
+    /// those of a database that `is_wanted` by a task. `pushed` is `None` for polled points.
     pub(super) fn add<'a>(
         &mut self,
         dbrp: &Dbrp,
         is_wanted: bool,
+        pushed: Option<Instant>,
         points: impl Iterator<Item = (&'a Str, usize)>,
     ) {
         let (database, policy) = dbrp;
         let mut known = self.counts.get_mut(dbrp);
         for (measurement, number) in points {
             if let Some(count) = known.as_mut().and_then(|counts| counts.get_mut(measurement)) {
-                *count += number as u64;
+                count.add(number, pushed);
                 continue;
             }
             let fits = self.quota.admit([database, policy, measurement]);
             let kept_dbrp = if fits || is_wanted { dbrp.clone() } else { Dbrp::default() };
             let kept_name = if fits { measurement.clone() } else { Str::default() };
-            *self.counts.entry(kept_dbrp).or_default().entry(kept_name).or_default() +=
-                number as u64;
+            self.counts
+                .entry(kept_dbrp)
+                .or_default()
+                .entry(kept_name)
+                .or_default()
+                .add(number, pushed);
             known = self.counts.get_mut(dbrp);
         }
     }
 
-    /// Notes that the points that were just added have been pushed.
-    pub(super) fn note_push(&mut self, dbrp: &Dbrp, now: Instant) {
-        if let Some(last) = self.last_pushes.get_mut(dbrp) {
-            *last = now;
-        } else if self.counts.contains_key(dbrp) {
-            self.last_pushes.insert(dbrp.clone(), now);
-        }
+    /// When one of the selected measurements was last pushed.
+    pub(super) fn last_push(&self, dbrp: &Dbrp, selects: impl Fn(&Str) -> bool) -> Option<Instant> {
+        let selected = self.counts.get(dbrp)?.iter().filter(|(name, _)| selects(name));
+        selected.filter_map(|(_, count)| count.last_push).max()
     }
 
-    pub(super) fn last_push(&self, dbrp: &Dbrp) -> Option<Instant> {
-        self.last_pushes.get(dbrp).copied()
-    }
-
-    /// The numbers of points by measurement, or `None` if there were no points.
-    pub(super) fn of(&self, dbrp: &Dbrp) -> Option<&FxHashMap<Str, u64>> {
-        self.counts.get(dbrp)
+    pub(super) fn has(&self, dbrp: &Dbrp, measurement: &Str) -> bool {
+        self.counts.get(dbrp).is_some_and(|counts| counts.contains_key(measurement))
     }
 
     pub(super) fn all(&self) -> PointCounts {
         let counts = self.counts.iter().flat_map(|((database, policy), counts)| {
-            counts
-                .iter()
-                .map(|(name, count)| ((database.clone(), policy.clone(), name.clone()), *count))
+            counts.iter().map(|(name, count)| {
+                ((database.clone(), policy.clone(), name.clone()), count.points)
+            })
         });
         counts.collect()
     }

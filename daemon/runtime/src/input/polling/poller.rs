@@ -3,15 +3,15 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
-use engine::{Outage, READ_OVERLAP, SeriesKey};
+use engine::{Outage, SeriesKey};
 use host::system::clock;
-use influx::Client;
 use influx::stored_points::{Extent, IntegerFields, Measurements};
+use influx::{Client, Error, Refusal};
 use model::{Duration, Point, Str, Time};
 use replica::{Dbrp, MAX_WAIT, PollReport, Polled};
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 
-use super::cursor::{Cursor, Found, INTERVAL, Limits, Store};
+use super::cursor::{Cursor, Found, INTERVAL, Store};
 use crate::input::catch_up::Reader;
 use crate::input::ingest::Ingest;
 use crate::input::ingest::polls::{PollError, Polls, Push};
@@ -19,6 +19,8 @@ use crate::input::ingest::polls::{PollError, Polls, Push};
 /// Polls begin this long after a multiple of [`INTERVAL`]. So all members find the same points at
 /// the same time, and not just when Telegraf collects them.
 const OFFSET: Duration = Duration::from_secs(5);
+/// Time limit for listing the fields of all measurements.
+const LIST_LIMIT: Duration = Duration::from_secs(20);
 /// Polling cannot keep up if this many polls in a row take longer than [`INTERVAL`].
 const SLOW_POLLS: u32 = 3;
 /// A series counts as pushed for this long after its last push, and as depending on polls for this
@@ -39,23 +41,23 @@ pub(super) struct Poller {
     /// Some series depends on polls until this time.
     needed_until: Time,
     slow_polls: u32,
+    /// True once a poll has found the database.
+    has_existed: bool,
 }
 
 impl Poller {
-    pub(super) fn new(reader: Arc<Reader>, dbrp: Dbrp, limits: Limits) -> Self {
+    pub(super) fn new(reader: Arc<Reader>, dbrp: Dbrp, cursor: Cursor) -> Self {
         let ingest = reader.sources.ingest.clone();
         let now = clock::both();
-        // If pushes have just stopped, tasks lack the points since the last one.
-        let last_push = ingest.last_push(&dbrp).map(|at| at.with_wall(now).wall);
-        let since = last_push.filter(|at| now.wall.since(*at) < READ_OVERLAP).unwrap_or(now.wall);
         Self {
             reader,
             ingest,
             dbrp,
-            cursor: Cursor::new(since, limits),
+            cursor,
             last_poll: now.wall,
             needed_until: now.wall.plus(GRACE),
             slow_polls: 0,
+            has_existed: false,
         }
     }
 
@@ -94,7 +96,9 @@ impl Poller {
         let Some(client) = self.reader.clients(&self.dbrp).into_iter().next() else {
             return Ok(());
         };
-        let store = Database::open(client, self.dbrp.clone(), self.ingest.polls.clone()).await?;
+        let integers = self.list_fields(&client).await?;
+        let polls = self.ingest.polls.clone();
+        let store = Database { client, dbrp: self.dbrp.clone(), integers, polls };
         self.cursor.begin_poll(&store, self.ingest.wanted_measurements(&self.dbrp), now).await?;
 
         // After a long pause, nobody knows when the points of a slow clock were stored.
@@ -106,6 +110,27 @@ impl Poller {
             self.pass_on(found, now).await;
         }
         Ok(())
+    }
+
+    /// Lists the fields of all measurements. That one query saves those for the measurements that
+    /// do not exist, as most of the library's do at any one site.
+    async fn list_fields(&mut self, client: &Client) -> Result<IntegerFields, PollError> {
+        self.ingest.polls.queries.fetch_add(1, Relaxed);
+        let all = Measurements { dbrp: self.dbrp.clone(), name: None };
+        let late = |_| PollError::Query(format!("InfluxDB did not respond within {LIST_LIMIT}"));
+        // If the only source of points disappears, its hosts are not to blame.
+        let must_exist = self.has_existed && !self.reader.sources.is_pushed(&self.dbrp);
+        match timeout(LIST_LIMIT.to_std(), all.field_keys(client)).await.map_err(late)? {
+            Ok(fields) => {
+                self.has_existed = true;
+                Ok(fields)
+            }
+            Err(Error::Refused {
+                reason: Refusal::DatabaseNotFound | Refusal::RetentionPolicyNotFound,
+                ..
+            }) if !must_exist => Ok(IntegerFields::default()),
+            Err(error) => Err(PollError::Query(error.to_string())),
+        }
     }
 
     async fn pass_on(&self, Found { earlier, mut current, new }: Found, now: Time) {
@@ -194,17 +219,6 @@ struct Database {
     dbrp: Dbrp,
     integers: IntegerFields,
     polls: Arc<Polls>,
-}
-
-impl Database {
-    /// Lists the fields of all measurements. That one query saves those for the measurements that
-    /// do not exist, as most of the library's do at any one site.
-    async fn open(client: Arc<Client>, dbrp: Dbrp, polls: Arc<Polls>) -> Result<Self, PollError> {
-        polls.queries.fetch_add(1, Relaxed);
-        let all = Measurements { dbrp: dbrp.clone(), name: None };
-        let integers = all.integer_fields(&client).await.map_err(PollError::Query)?;
-        Ok(Self { client, dbrp, integers, polls })
-    }
 }
 
 impl Store for Database {
