@@ -120,12 +120,16 @@ impl CatchUp {
         now: Time,
         gaps: &mut Vec<Gap>,
     ) -> Option<Self> {
+        // The history comes first. It ends where the gap begins, so that old and new nodes go
+        // through the gap together.
         let present = state.missed.map_or(state.began, |missed| missed.clock);
         let lookback = state.task.limited_lookback(spec.usual_history());
         if spec.catch_up.0 > 0
             && lookback.0 > 0
             && let Ok(past) = spec.start()
         {
+            // A measurement that lags has its history earlier. One read covers all measurements,
+            // and `arrival` picks the part of each.
             let from = present.minus(lookback);
             let lag = spec.lags.values().copied().max().unwrap_or_default();
             let read = Read { from: from.minus(lag), until: present };
@@ -138,8 +142,14 @@ impl CatchUp {
             };
             return Some(Self { usual_from: from, ..Self::new(stage, read, from, spec) });
         }
+
+        // There is no history to read, or no way to read it. The new nodes must stop asking for
+        // one, because the task takes no snapshot while they do.
         state.task.take_history(None);
         let mut missed = state.missed?;
+
+        // The part of the gap that is too old to read is skipped. It is reported only if the task
+        // was down, and not if it was running meanwhile.
         let earliest = now.minus(spec.catch_up);
         if missed.since < earliest {
             if missed.origin != SnapshotOrigin::Peer {
@@ -150,6 +160,9 @@ impl CatchUp {
             missed.since = earliest;
             missed.clock = missed.clock.max(earliest);
         }
+
+        // A series that lags lacks points with times from before the gap. A host whose clock is
+        // ahead has written points with times after the present.
         let oldest = earliest.minus(READ_OVERLAP);
         let usual_from = missed.from.max(oldest);
         let lagging = state.task.seen.lagging_from(missed.since);
@@ -226,6 +239,7 @@ impl CatchUp {
         let points = match slice {
             Slice::Points(points) => points,
             Slice::Begins(time) => {
+                // A history with too many points is cut short at its old end.
                 self.begin_later(time);
                 return;
             }
@@ -234,31 +248,44 @@ impl CatchUp {
                 return;
             }
             Slice::End => {
+                // The stage goes on until `step` has handled the points that still wait.
                 self.has_all = true;
                 return;
             }
         };
+
+        // The newest points may be both in InfluxDB and in the inbox.
         let first = points.first().map_or(Time(i64::MAX), |point| point.time);
         let last = points.last().map_or(first, |point| point.time);
         let queued = queued.filter(|point| (first..=last).contains(&point.time));
         let live: FxHashMap<_, _> =
             queued.map(|point| ((SeriesKey::of(point), point.time), point)).collect();
+
+        // The slice is added in reverse, and before the points of earlier slices. `step` takes
+        // points from the end, so those with the same arrival stay in the order of the read.
         let mut earlier = std::mem::take(&mut self.points);
         for point in points.iter().rev() {
             let series = SeriesKey::of(point);
+            // The read is wide enough for the series with the largest lag or skew, so it has more
+            // than the others need.
             let Some(arrival) = self.arrival(point, state.task.seen.skew(series)) else {
                 continue;
             };
+
             // A query may see only some fields of a point that is being written.
             let live = live.get(&(series, point.time)).copied();
             let point = live.unwrap_or(point);
             let is_live = live.is_some();
+
             // The history ends at the last point that the nodes with state have had, so that all
             // nodes go on from the same point.
             let is_wanted = match &self.stage {
+                // A live point is left to the inbox, which gives it to all nodes.
                 Stage::History { had, .. } => {
                     !is_live && had.last(series).is_none_or(|last| point.time <= last)
                 }
+                // The read begins before the gap in order to find late points, so the task has had
+                // some of its points.
                 Stage::Gap(_) => state.task.seen.last(series).is_none_or(|last| last < point.time),
             };
             if is_wanted {
@@ -267,6 +294,9 @@ impl CatchUp {
         }
         self.points.append(&mut earlier);
         self.points.sort_by_key(|lacking| Reverse(lacking.arrival));
+
+        // The read goes beyond the present by as much as a host's clock may be ahead. A point in
+        // the next slice can therefore arrive that much earlier than its time.
         if let Some(last) = points.last() {
             self.known_until = last.time.minus(self.read.until.since(self.present));
         }
@@ -315,6 +345,9 @@ impl CatchUp {
         if self.failure.is_some() {
             return Progress::Done;
         }
+
+        // Slices are ordered by the times of points, and not by their arrivals. So the next slice
+        // may have a point that comes first.
         let next = self.points.last().map(|next| (next.arrival, next.is_live));
         let may_have_earlier = next.is_none_or(|(arrival, _)| arrival > self.known_until);
         if may_have_earlier && !self.has_all && self.points.len() < MAX_WAITING {
@@ -324,20 +357,26 @@ impl CatchUp {
             self.is_reading = true;
             return Progress::Needs(self.read);
         }
+
+        // The virtual time stands still while a node waits for a response, such as that to a query.
         if limit == 0 || self.task(state).is_waiting() {
             return Progress::Waiting;
         }
+
         let reached = next.map_or(self.present, |(time, _)| time);
         if let Some(due) = self.task(state).poll_timeout().filter(|due| *due <= reached) {
             let clock = self.advance(due, false, state, world);
             self.task(state).handle_timeout(clock, world);
         } else if let Some((time, is_live)) = next {
             let clock = self.advance(reached, is_live, state, world);
+            // A run has only live points or none, because `advance` sends differently for them.
             let is_next =
                 |next: &&Lacking| next.is_live == is_live && next.arrival < time.plus(SAME_MOMENT);
             let run = self.points.iter().rev().take(limit).take_while(is_next);
             let run: Vec<_> = run.map(|next| next.point.clone()).collect();
             let done = self.task(state).handle_points(clock, &run, world);
+
+            // The task must skip these points if they also come live.
             for Lacking { point, series, .. } in self.points.drain(self.points.len() - done..).rev()
             {
                 state.task.seen.add_read(series, point.time, clock);
@@ -361,12 +400,16 @@ impl CatchUp {
                 missed.clock = self.clock;
                 state.missed = Some(*missed);
                 match is_live {
+                    // The task must not report incidents that were over when it was enabled.
                     _ if self.clock < missed.enabled => Sending::Nothing,
+                    // A live point has only been delayed, so it counts as usual.
                     true if !missed.has_crashed() => Sending::All,
+                    // Other points may have raised events already, elsewhere or before a crash.
                     _ => Sending::Changes,
                 }
             }
         };
+
         let clock = self.clock;
         if self.sending != sending {
             self.sending = sending;
@@ -383,6 +426,9 @@ impl CatchUp {
                 // Without points, InfluxDB may not be the source of the task, and a `deadman` must
                 // not count that time.
                 let past = (has_points && failure.is_none()).then_some(*past);
+
+                // An empty read shows that there is no history only if it has succeeded, and
+                // InfluxDB stores the task's input.
                 let is_unread = failure.is_some() || state.task.seen.is_fed_directly;
                 let since = match &past {
                     Some(past) => reports_wait.then(|| past.first_input().unwrap_or(read.from)),
@@ -396,6 +442,7 @@ impl CatchUp {
             }
             Stage::Gap(missed) => {
                 state.missed = None;
+                // The unread rest counts as downtime, even if the task was running.
                 if failure.is_some() {
                     let origin =
                         if missed.has_crashed() { missed.origin } else { SnapshotOrigin::Stop };
@@ -404,6 +451,7 @@ impl CatchUp {
                 missed.since
             }
         };
+
         state.task.seen.end_read(now);
         state.task.set_sending(Sending::All, now, world);
         failure.map(|why| Gap { from, until: present, why })

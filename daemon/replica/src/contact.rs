@@ -187,12 +187,16 @@ impl Contact {
         } else if self.last_late_tick + CALM < now {
             self.late_ticks = 0;
         }
+
+        // Idle members exchange nothing. But one that has lost the others keeps comparing, to find
+        // out if it is cut off and when that ends.
         let is_writing = now < self.writing_until;
         let is_wanted = is_writing || now < self.requested_until;
         if !is_wanted && self.is_any_up() && self.is_in_contact() {
             self.compared = now;
             return Vec::new();
         }
+
         let idle = self
             .peers
             .iter_mut()
@@ -276,10 +280,12 @@ impl Contact {
         peer.failed = None;
         peer.answered = Some(now);
         self.compared = self.compared.max(began);
+
         if let Some(stall) = &mut self.stall {
             stall.is_witnessed |=
                 made - page.running_for <= stall.times.start && stall.times.end <= made;
         }
+
         if self.cut_off.is_none() {
             return;
         }

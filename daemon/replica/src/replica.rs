@@ -290,6 +290,7 @@ impl Replica {
         if goes_on {
             return;
         }
+
         if is_copied && self.is_behind() {
             self.lag.copied(now);
         }

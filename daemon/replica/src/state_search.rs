@@ -118,9 +118,13 @@ impl Search {
         patience: Duration,
         copy_after: Instant,
     ) -> bool {
+        // The arms that yield a member go on with this round. The others end the round or the
+        // search.
         let member = match *response {
             Response::Absent(member) => member,
+            // The lower standing is the better one, so that member will copy from this one.
             Response::Quiet(theirs) if own < theirs => theirs.member,
+            // That member is better. It will go on or get a copy, and then has a state to offer.
             Response::Quiet(theirs) => {
                 self.has_hope = true;
                 self.failing_since = None;
@@ -133,26 +137,39 @@ impl Search {
                 self.failing_since = None;
                 member
             }
+            // The member may have the best state, so it is asked again until it has been silent for
+            // `[alert] delay-per-member`.
             Response::Failed(member) => {
                 self.has_hope = true;
                 self.failing_since.get_or_insert(self.asked_at);
                 member
             }
+
+            // This task did not ask for the state, because it is backing off between copies. That
+            // wait must not use up the budget, so the search begins anew. It keeps asking
+            // meanwhile, in case that member stops running the task.
             Response::Running if self.asked_at < copy_after => {
                 *self = Self::new(copy_after.min(now + GRACE), self.needs);
                 return true;
             }
+            // The member will have a state shortly, when it has caught up or has handled the writes
+            // that this one has seen.
             Response::Running => {
                 self.failing_since = None;
                 return self.next_round(now, patience);
             }
+            // This says nothing about the other members, so it is no reason to go on without a
+            // copy.
             Response::Unknown => return self.next_round(now, patience),
             Response::Nobody => {
+                // A member can answer comparisons before gossip has it up, and has then not been
+                // asked. If there is no such member, and none that may be better, the task goes on.
                 let is_any_left = answering.iter().any(|member| !self.asked.contains(member));
                 return (self.has_hope || is_any_left) && self.next_round(now, patience);
             }
             Response::Copied(_) => return false,
         };
+
         self.asked.push(member);
         self.next = Some(now);
         true
@@ -166,6 +183,7 @@ impl Search {
         let rest = are_busy.then(|| waited.saturating_sub(GRACE) / 2);
         let wait = rest.unwrap_or_default().clamp(self.back_off, NO_ANSWER);
         self.next = Some(self.deadline().min(now + wait));
+
         self.has_hope = false;
         self.asked.clear();
         waited < MAX_WAIT && self.failing_since.is_none_or(|since| now < since + patience)

@@ -124,6 +124,7 @@ impl WriteLog {
         let is_stored = self.databases[index].stores(kind)
             || (kind == WriteKind::Cluster && self.polled.contains_key(dbrp));
         let write = self.own.add(now, index, kind, fingerprint, is_stored);
+
         if write.is_shared() {
             let database = &mut self.databases[index];
             database.is_shared = true;
@@ -134,6 +135,7 @@ impl WriteLog {
         if kind == WriteKind::Subscription {
             self.note_subscribed(now, index);
         }
+
         let ends_gap = match &mut self.databases[index].watch {
             Some(watch) if is_stored => watch.handle_write(now),
             _ => false,
@@ -226,12 +228,14 @@ impl WriteLog {
             self.contact.failed(now, from, began);
             return;
         };
+
         for database in &mut self.databases {
             let count = std::mem::take(&mut database.uncompared);
             if self.contact.is_cut_off() {
                 database.while_cut_off = count;
             }
         }
+
         self.contact.succeeded(now, from, began, &page);
         self.merge(now, from, &page, subscribes);
         if let Some(late) = self.known.last_late {
@@ -254,6 +258,9 @@ impl WriteLog {
             self.contact.read(from).filter(|read| read.log == log).unwrap_or_default().number;
         let dbrps: Vec<_> =
             page.dbrps.iter().map(|dbrp| (self.index_of(dbrp), subscribes(dbrp))).collect();
+
+        // A page numbers only its last write, so the others are counted back from there. The count
+        // ends at those that an earlier page has had.
         for (write, number) in page.writes.iter().rev().zip((read + 1..=page.last.number).rev()) {
             let Some(&(index, subscribes)) = dbrps.get(write.dbrp as usize) else { continue };
             let seen = made - Duration::from_millis(write.age_ms.into());
@@ -262,6 +269,8 @@ impl WriteLog {
             if let Some(watch) = &mut database.watch {
                 watch.handle_other(seen, write.kind);
             }
+
+            // A write can be overdue here only if it was meant for this member, too.
             let is_expected = match write.kind {
                 WriteKind::Local => false,
                 WriteKind::Cluster => true,
@@ -273,6 +282,7 @@ impl WriteLog {
                 self.known.expect(now, write.fingerprint, seen);
             }
         }
+
         self.contact.set_read(from, LogPosition { log, number: read.max(page.last.number) });
     }
 

@@ -21,12 +21,16 @@ pub(super) struct CatchingUp {
 impl Replica {
     /// Lets the task go on with its own state, after reading what that state lacks.
     pub(super) fn go_on(&mut self, now: Now) -> Phase {
+        // With a stall still to pass, the clock stays, so that `advance_clock` skips that time.
         if self.blind.is_none() {
             self.move_clock_to_inbox(now);
         }
+
         let now = Instant::from(now);
         let lacks_past = self.state.missed.is_some() || self.state.task.lookback().0 > 0;
         if self.spec.catch_up.0 > 0 && lacks_past {
+            // After a downtime, the results that this task reads are not in InfluxDB until the task
+            // that writes them has caught up.
             let was_down =
                 self.state.missed.is_some_and(|missed| missed.origin != SnapshotOrigin::Peer);
             let deadline = if was_down && self.spec.reads_results { now + HEAD_START } else { now };
@@ -47,6 +51,7 @@ impl Replica {
         if self.spec.is_batch() || !has_missed {
             return;
         }
+
         let times = self.lacking(log).map(|write| write.since).chain(gap_began);
         let since = times.fold(self.clock.into(), Instant::min).with_wall(now).wall;
         // A task that was too slow for its queue would be no faster with the same points from
@@ -111,13 +116,18 @@ impl Replica {
     pub(super) fn catch_up(&mut self, now: Now, limit: usize, world: &dyn World) -> bool {
         let Phase::CatchingUp(phase) = &mut self.phase else { return false };
         let instant = Instant::from(now);
+
         let mut gaps = Vec::new();
         if phase.stage.is_none() {
+            // Another task has a head start: see `go_on`.
             if instant < phase.deadline {
                 return false;
             }
+
             phase.stage = CatchUp::begin(&mut self.state, &self.spec, now.wall, &mut gaps);
             phase.deadline = instant + HISTORY_BUDGET;
+            // A gap has a shorter budget than a history. The other members must outwait its read,
+            // or they would all read it, too.
             if phase.stage.as_ref().is_some_and(|stage| stage.past().is_none()) {
                 phase.deadline = instant + GAP_BUDGET;
                 // The read includes the writes that are overdue or were dropped.
@@ -127,22 +137,33 @@ impl Replica {
             }
         }
         self.outputs.extend(gaps.into_iter().map(Output::Gap));
+
         let Some(stage) = &mut phase.stage else {
+            // `CatchUp::begin` has found nothing left to read.
             self.transition(Event::CaughtUp);
             return true;
         };
+
+        // Live points wait during the read, so the task goes on without the rest once the budget is
+        // spent.
         if phase.deadline <= instant {
             stage.fail("InfluxDB or the task was too slow");
         }
+
+        // Responses go through the stage, because they belong to its virtual time, and during a
+        // history to its second task.
         if let Some((_, token, answer)) = self.answers.pop_front() {
             stage.handle_answer(&mut self.state, token, answer, self.spec.is_batch(), world);
             return true;
         }
+
         match stage.step(&mut self.state, limit, world) {
             Progress::Stepped => return true,
             Progress::Waiting => return false,
             Progress::Needs(read) => self.outputs.push_back(Output::Read(read)),
             Progress::Done => {
+                // A gap may follow the history, so the phase goes on, and the next step looks for
+                // another stage at once.
                 phase.deadline = instant;
                 let gap = phase
                     .stage

@@ -19,15 +19,19 @@ use crate::write_log::{Dbrp, Overdue, Trust, WriteLog};
 impl Replica {
     /// Decides what the task may do next, by what its member knows about writes.
     pub fn check(&mut self, now: Instant, log: &WriteLog) {
+        // The process may have stalled, and the log has not noticed yet. Until it has, it cannot
+        // say which writes are overdue.
         if log.contact.stalls.is_overdue(now) && !self.is_quiet() {
             self.cleared_until = Instant::START;
             return;
         }
+
         self.cleared_until = Instant::NEVER;
         self.trust = if self.fills_gaps() { log.trust(self.dbrps()) } else { Trust::FULL };
         self.check_polls(now, log);
         self.outage_until = log.outage_until(self.dbrps()).filter(|until| *until > self.settled);
         self.blind = self.blind_time(log);
+
         self.inbox.sort(log);
         if let Some(overflow) = self.inbox.overflow
             && !self.is_quiet()
@@ -36,12 +40,17 @@ impl Replica {
             // The task needs a repair anyway, and these writes would keep it from the present.
             self.inbox.drop_until(overflow.until);
         }
+
+        // A copy can include writes that reach this member only later. They must not count twice.
         while let Some(next) =
             self.inbox.first().filter(|_| !self.is_quiet() && !self.inbox.has_begun())
             && log.known.is_before(next.fingerprint, &self.state.includes)
         {
             self.inbox.pop();
         }
+
+        // A task falls behind only if there is something to repair it from: another member with the
+        // same input, or InfluxDB.
         if !self.is_quiet() && (self.is_compared(log) || self.has_gap(log) || self.reads_overflow())
         {
             match self.cause(now, log) {
@@ -49,15 +58,21 @@ impl Replica {
                 None => self.wait_for_comparison(log),
             }
         }
+
+        // A member that is cut off may be the one without a network, and then its `deadman` alerts
+        // are false. The member must be able to withdraw them.
         if log.contact.is_cut_off() && self.needs_confirmation() && !self.is_unconfirmed {
             self.is_unconfirmed = true;
             self.tell(|id| Input::TaskConfirmed(id, Confirmation::Pending));
         }
+
         if self.is_quiet() {
             self.cleared_until = Instant::START;
             self.ask(now, log);
             return;
         }
+
+        // The member has contact and the task goes on with its own state, so its events stand.
         if !log.contact.is_cut_off() {
             self.confirm(Confirmation::Confirmed);
         }
@@ -156,9 +171,12 @@ impl Replica {
     }
 
     pub(super) fn fall_behind(&mut self, now: Instant, cause: Cause, log: &WriteLog) -> Phase {
+        // The search begins after the writes that were held up have arrived, so that the copy
+        // includes them.
         let are_writes_held_up = matches!(cause, Cause::Stall | Cause::CutOff);
         let begin = if are_writes_held_up { now + HELD_UP } else { now };
         let extra = if matches!(cause, Cause::Stall) { STALL_PATIENCE } else { Duration::ZERO };
+
         // Members start a task at different moments, so the first one may lack a write that another
         // one has.
         let is_part_of_start = matches!(cause, Cause::MissedWrite(_))
@@ -167,6 +185,7 @@ impl Replica {
             self.lag.fell_behind(now, cause.clone());
             self.outputs.push_back(Output::FellBehind(cause));
         }
+
         Phase::Behind {
             search: Search::repairing(begin, extra, log.last_shared(self.dbrps())).into(),
             gap_began: log.gap_began(self.dbrps()).filter(|_| self.has_gap(log)),
@@ -207,12 +226,17 @@ impl Replica {
     fn ask(&mut self, now: Instant, log: &WriteLog) {
         let Some(search) = self.phase.search() else { return };
         let Some(asked) = search.ask(now) else { return };
+        // The first member that answers again may not run the task.
         if log.contact.is_reconnecting(now) {
             search.expect_more_members();
         }
+
+        // During the back-off between copies, the task asks for no state, but still learns if
+        // another member runs it.
         let needs = (self.lag.copy_after <= now).then_some(search.needs);
         let deadline = search.deadline();
         let own = self.standing(now, log);
+        // A task that has missed nothing must not trade its state for one with a shorter history.
         let is_whole =
             (self.is_behind() || self.phase.has_inherited()) && own.missed == 0 && !own.has_stalled;
         let request = StateRequest {

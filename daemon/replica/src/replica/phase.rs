@@ -82,6 +82,7 @@ impl Replica {
                 self.outputs.push_back(Output::Load);
                 Loading
             }
+            // The state of the previous version takes the place of the one on the disk.
             (Starting { has_inherited: true, .. }, Event::NoCopy(now, _)) => {
                 self.loaded = Some(now.into());
                 self.go_on(now)
@@ -89,10 +90,12 @@ impl Replica {
             (Loading, Event::Loaded(now)) => self.go_on(now),
             (CatchingUp(phase), Event::CaughtUp) => self.run_from(phase.settled),
             (Running, Event::FellBehind(now, cause, log)) => self.fall_behind(now, cause, log),
+            // No member is better, so this one goes on, and the others copy it.
             (&Behind { gap_began, .. }, Event::NoCopy(now, log)) => {
                 self.note_missed(now, gap_began, log);
                 self.go_on(now)
             }
+
             (Running | Stopping(_), Event::Stop(how)) => Stopping(how),
             (CatchingUp(_) | Behind { .. }, Event::Stop(how))
             | (&Stopping(how), Event::FellBehind(..)) => {
@@ -105,6 +108,7 @@ impl Replica {
             }
             _ => unreachable!("each event is raised only in the phases that it can end"),
         };
+
         if !matches!(self.phase, Stopping(_) | Cancelled { .. }) {
             self.report_progress();
         }
@@ -119,8 +123,11 @@ impl Replica {
         let asked_at = Instant::from(asked);
         state.task.keep_dropped(&mut self.state.task);
         self.state = state;
+        // Dropped writes need no repair if the copy includes them all.
         self.inbox.overflow.take_if(|overflow| overflow.last <= needs.number);
+        // These responses are for requests of the old state.
         self.answers.clear();
+
         let source = self.state.includes.first().copied().unwrap_or_default();
         let whole_log = [LogPosition { number: u64::MAX, ..source }];
         self.inbox.reset(|write| {
@@ -130,6 +137,7 @@ impl Replica {
                 write.is_shared() && is_old && !log.known.is_before(write.fingerprint, &whole_log);
             !is_given_up && !log.known.is_before(write.fingerprint, &self.state.includes)
         });
+
         self.outputs.push_back(Output::Copied);
         self.confirm(Confirmation::Replaced);
         self.move_clock_to_inbox(asked);

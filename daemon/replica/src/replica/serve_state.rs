@@ -50,11 +50,15 @@ impl Replica {
         match self.phase {
             _ if request.key != self.spec.key => return Err(StateReply::Absent),
             Phase::Stopping(_) | Phase::Cancelled { .. } => return Err(StateReply::Absent),
+            // The caller has missed nothing, and has the longer history.
             Phase::Running if is_too_young => return Err(StateReply::Absent),
             Phase::Running if !self.is_lagging(now.into(), log) => {}
+            // The caller should wait for this state, and not read the same points itself.
             Phase::CatchingUp(_) => return Err(StateReply::Running),
+            // The caller compares the two standings to decide which task goes on.
             _ => return Err(StateReply::Quiet(self.standing(Instant::from(now), log))),
         }
+
         // A gap has a place in the log, so a copy would seem to include its points.
         let is_ready = self.inbox.is_in_order()
             && !self.has_gap(log)
@@ -63,6 +67,7 @@ impl Replica {
         let is_served =
             request.needs.is_some_and(|needs| is_ready && self.has_all(from, needs, last, log));
         let snapshot = is_served.then(|| self.snapshot(now.wall)).flatten();
+
         Ok(StateOffer {
             snapshot: snapshot.ok_or(StateReply::Running)?,
             includes: self.includes(last),

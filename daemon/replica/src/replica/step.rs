@@ -33,10 +33,14 @@ impl Replica {
             self.advance_clock(now);
         }
         let has_stepped = self.handle_next_input(now, limit, world);
+
         match self.phase {
             Phase::Cancelled { .. } => {}
+            // A restart leaves the queued points for the next start. The other ways to stop handle
+            // them first.
             Phase::Stopping(Stop::Restart) => self.state.task.suspend(now.wall, world),
             _ if !self.inbox.is_empty() => {}
+            // Held points go on in time slices, because `stop` would pass on all of them at once.
             Phase::Stopping(Stop::Remove) if self.state.task.holds_input() => {
                 self.state.task.release_early(now.wall, world);
                 return true;
@@ -63,16 +67,22 @@ impl Replica {
             self.clock = now;
             return;
         }
+
         self.skip_overflow(now);
         let timer =
             self.next_timer(now).filter(|timer| self.inbox.is_empty() || self.is_trusted(*timer));
         let inputs = self.inbox.first_time().into_iter().chain(timer.map(|timer| timer.at));
         let polled_until = self.polls.map(PollProgress::clock_limit);
         let next = inputs.chain(polled_until).fold(self.cleared_until, Instant::min);
+
+        // Polled points move the clock themselves, each to its own time.
         let stands_at_poll = self.polls.is_some() && next <= self.clock.into();
         if stands_at_poll || self.inbox.first_polled().is_some() {
             return;
         }
+
+        // Nobody knows when the writes of this stall came, so it must not count as silence. The
+        // clock waits at its start until all of it is cleared.
         if let Some(blind) = self.blind.take_if(|blind| blind.times.start < next) {
             self.move_clock(blind.times.start, now);
             if blind.times.end < self.cleared_until {
@@ -157,6 +167,9 @@ impl Replica {
     fn time_out(&mut self, now: Now, world: &dyn World) -> bool {
         let is_due = |timer: &Timer| timer.due <= now.wall && self.is_next(*timer);
         let Some(timer) = self.next_timer(now).filter(is_due) else { return false };
+
+        // The silence before this timer may be a gap. The timer waits for a probe, which is
+        // requested only once.
         if !self.is_trusted(timer) {
             if self.probe_requested != self.trust.deadman {
                 self.probe_requested = self.trust.deadman;
@@ -199,9 +212,11 @@ impl Replica {
         let Some(write) = self.inbox.first().filter(|_| is_clear) else {
             return false;
         };
+        // A task that restarts leaves its points for the next start.
         if limit == 0 || is_restarting {
             return false;
         }
+
         if let Some(polled) = write.polled {
             self.take_polled(polled, now, limit, world);
             return true;
@@ -218,6 +233,9 @@ impl Replica {
             task.begin_write();
         }
         task.seen.is_fed_directly = !write.is_stored;
+
+        // Polls and reads from InfluxDB overlap with live writes, so the task has to track which
+        // points it has had.
         let may_be_read = self.polls.is_some() || (self.spec.catch_up.0 > 0 && write.is_shared());
         let done = if may_be_read {
             handle_unread(task, now.wall, points, world)

@@ -112,6 +112,7 @@ impl Watch {
         } else {
             self.rhythm.add(self.heard..now);
         }
+
         self.outage.end(now);
         self.silent_since = now;
         self.is_urgent = false;
