@@ -180,15 +180,22 @@ impl Stage {
         if policy.role.is_first {
             self.occurrences.number(&mut arrival.stamp);
         }
+
+        // A point from the far future must not move the time of its group, or all later points
+        // would be late.
         let horizon = now.plus(policy.max_ahead);
         if time > horizon {
             return self.admit_ahead(now, arrival);
         }
+
         let timeline = timelines.entry(group, || Timeline::new(series));
         if timeline.newest() > horizon {
             // This member's clock was ahead, and has been set back.
             *timeline = Timeline::new(series);
         }
+
+        // The group's nodes have had only points from the future, which this timeline does not
+        // know. It would take an old point for the first one, and so for one in order.
         let has_only_future = timeline.newest() == NEVER && ahead.get(group).is_some();
         if has_only_future && time < now.minus(policy.max_ahead) && !policy.role.keeps_stale {
             self.carry_out(now, group, arrival.to_held(), Verdict::Pass(Timing::LateInSeries));
@@ -198,9 +205,11 @@ impl Stage {
             self.carry_out(now, group, arrival.to_held(), Verdict::Refused);
             return false;
         }
+
         timeline.include(series, now);
         self.series_bytes += timeline.bytes_to_add(series, policy);
         timeline.note_arrival(arrival.stamp, policy);
+
         let lane = timeline.lane(series, policy);
         let last = holding.last_in_lane(group, lane);
         // Points that fill a hole wait for the end of their write, which may have more of them.
@@ -211,6 +220,7 @@ impl Stage {
             self.hold(now, group, lane, arrival.to_held(), due);
             return false;
         }
+
         let verdict = timeline.admit(now, arrival.stamp, policy);
         let is_in_order = matches!(verdict, Verdict::Pass(Timing::InOrder));
         if !is_in_order {
@@ -225,13 +235,17 @@ impl Stage {
         let waits = timeline.is_some_and(|timeline| timeline.waits_for_series(&self.policy));
         let requested = |time| timeline?.requested_deadline(now, time, &self.policy);
         let last = self.state.holding.last(group);
+
         let place = match &message {
+            // A barrier waits as long as a point of its time, because any series may still have
+            // older ones.
             Message::Barrier(_, time) if waits => Some((*time, now.plus(self.policy.lateness))),
             Message::Barrier(_, time) => {
                 last.map(|last| last.due).max(requested(*time)).map(|due| (*time, due))
             }
             _ => last.map(|last| (last.time, last.due)),
         };
+
         let Some((time, due)) = place else {
             self.pass_signal(message, false);
             return;
@@ -251,6 +265,9 @@ impl Stage {
     pub(crate) fn handle_timeout(&mut self, now: Time) {
         self.state.outputs_due = self.poll_timeout().unwrap_or(now);
         let Some((group, lane, mut up_to)) = self.state.holding.pop_deadline() else { return };
+
+        // The points behind the released ones may have waited for the same hole. They follow at
+        // once, up to the next hole.
         loop {
             self.release(now, &group, lane, up_to);
             let timeline = self.state.timelines.get(&group);
@@ -337,6 +354,8 @@ impl Stage {
 
     fn hold(&mut self, now: Time, group: &Group, lane: Lane, held: Held, due: Time) {
         self.state.holding.push(group, lane, held, due);
+
+        // If memory is short, the points that are due first go on early. None is dropped.
         while self.state.holding.bytes() > self.policy.max_bytes
             || self.policy.restriction.is_some_and(|max| self.state.holding.total_bytes() > max)
         {
@@ -357,6 +376,7 @@ impl Stage {
 
     /// `has_more` is true if later data of the group is held.
     fn pass_signal(&mut self, message: Message, has_more: bool) {
+        // Later data keeps the group alive, and still needs its timeline.
         if let Message::DeleteGroup(group) = &message
             && !has_more
         {
@@ -374,9 +394,11 @@ impl Stage {
     }
 
     fn carry_out(&mut self, now: Time, group: &Group, held: Held, verdict: Verdict) {
+        // The point may only seem old, because its writer's clock was set back.
         if let Verdict::Pass(Timing::LateInSeries) | Verdict::Repeat | Verdict::Stale = verdict {
             self.keep(now, group, &held, matches!(verdict, Verdict::Pass(_)));
         }
+
         let output = match verdict {
             Verdict::Pass(timing) => Output::Message(held.message, Marks { timing, ..held.marks }),
             Verdict::Repeat => Output::Dropped(held.message, DropReason::Repeated),
@@ -398,6 +420,7 @@ impl Stage {
         let timeline = self.state.timelines.get_mut(group);
         let room = timeline.and_then(|timeline| timeline.room_to_keep(held.stamp, &self.policy));
         let Some(kept) = room else { return };
+
         let minute = now.truncate(Duration::from_secs(60));
         if self.kept_minute != minute {
             self.kept_minute = minute;

@@ -212,6 +212,7 @@ impl<H: Held> TimeWindow<H> {
             let is_live = out.is_ordered() && out.now().since(time) <= MAX_LIVE_AGE;
             self.origin = Some(if self.has_run && is_live { time.max(out.now()) } else { time });
         }
+
         let window = &self.window;
         let readings = &self.readings;
         let empty = || Buffer {
@@ -230,12 +231,15 @@ impl<H: Held> TimeWindow<H> {
                 points.add(point, readings, &mut self.pattern);
             }
         };
+
         if time < *next {
             match point.filter(|_| out.is_ordered()) {
                 Some(point) if window.has_passed(time, *next, out.timing()) => {
                     out.report_late(point);
                 }
                 Some(point) if out.timing() != Timing::InOrder => {
+                    // The point has missed a window that was emitted, but still counts in the open
+                    // ones that overlap it.
                     if window.every.0 > 0 && time < next.minus(window.every) {
                         out.report_late(point);
                     }
@@ -245,6 +249,7 @@ impl<H: Held> TimeWindow<H> {
             }
             return;
         }
+
         if let Some(late) = self.late.remove(group) {
             points.add_late(&late, group, readings);
         }
@@ -260,6 +265,9 @@ impl<H: Held> TimeWindow<H> {
             let is_last = points.count_old(|time| time < next_start) == points.count();
             points.emit(Emission { name, group, tmax, filling, is_last }, readings, out);
         };
+
+        // Without `every`, each point ends a window and is part of it. With `every`, the point lies
+        // beyond the window that it closes, so it is added afterwards.
         if !has_interval {
             add(points);
             points.drop_oldest(points.count_old(|time| time <= start));
@@ -268,6 +276,7 @@ impl<H: Held> TimeWindow<H> {
         }
         if is_full || !out.skips_partial_windows() {
             points.drop_oldest(points.count_old(|time| time < start));
+            // Before a crash, this window may already have been emitted, with more points.
             if !self.lost.contains(&tmax) {
                 emit(points, out);
             }

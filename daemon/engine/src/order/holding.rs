@@ -185,6 +185,8 @@ impl Holding {
         while let Some(others) = queue.others.first_entry().filter(|first| *first.key() <= up_to) {
             taken.extend(others.remove());
         }
+
+        // The newest message of a lane is in `in_order`, so `others` is empty, too.
         if queue.in_order.is_empty() {
             lanes.remove(&lane);
         }
@@ -195,6 +197,7 @@ impl Holding {
         if self.bytes == 0 {
             self.timers.clear();
         }
+
         taken.sort_by(|a, b| a.sort_key().cmp(&b.sort_key()));
         taken
     }

@@ -187,14 +187,19 @@ impl Series {
                 return Verdict::Pass(Timing::Backfill);
             }
         }
+
         if policy.role.is_first {
+            // The series has forgotten its points of that time, so it cannot tell if this is a
+            // repeat.
             if is_old && stamp.time < self.horizon() {
                 return Verdict::Stale;
             }
+            // Beyond the lateness, evenly spaced points are known only by their times.
             if (is_old && self.has_in_run(stamp.time)) || !self.remember(stamp) {
                 return Verdict::Repeat;
             }
         }
+
         if stamp.time < newest {
             return Verdict::Pass(Timing::LateInSeries);
         }

@@ -209,10 +209,13 @@ impl Timeline {
         let Stamp { series, time, .. } = data.stamp;
         let lane = self.lane(series, policy);
         if self.is_next(lane, time, policy) {
+            // The group cannot know yet that it has other series. Without a wait, the first series
+            // would make their points late.
             let is_first_of_many =
                 policy.role.combines && self.newest() == NEVER && is_one_of_all(data);
             is_first_of_many.then(|| now.plus(FIRST_WAIT.min(policy.lateness)))
         } else if policy.role.combines && matches!(self, Self::Several(_)) {
+            // Any series may still have older points, so the wait is the whole lateness.
             Some(now.max(time).plus(policy.lateness))
         } else if let Some(last) = last.filter(|last| last.time <= time) {
             // Held points are no part of a hole. An earlier deadline would cut their wait short.
@@ -317,12 +320,14 @@ impl Several {
         {
             return self.restart(&lag);
         }
+
         let verdict = match self.series.get_mut(&stamp.series) {
             Some(series) => series.admit(now, stamp, policy),
             None => self.admit_new(now, stamp, policy),
         };
         let timing = match verdict {
             Verdict::Pass(timing) => timing,
+            // Only this series has had its clock set back, so the group keeps its time.
             Verdict::Restart { mut kept, .. } => {
                 // Without a rewind, nodes still have the points that have passed.
                 kept.retain(|held| !held.marks.has_passed_before);
@@ -330,6 +335,7 @@ impl Several {
             }
             dropped => return dropped,
         };
+
         if stamp.time > self.cadence.newest {
             self.cadence.advance(stamp.time);
             self.leader = stamp.series;
@@ -341,10 +347,12 @@ impl Several {
         } else if stamp.time == self.cadence.newest {
             self.cadence.note_tie();
         }
+
         let latest = if self.is_concurrent { now } else { now.plus(policy.lateness) };
         if stamp.time <= latest {
             self.present = self.present.max(stamp.time);
         }
+
         Verdict::Pass(match timing {
             _ if is_old && policy.role.keeps_stale => Timing::Backfill,
             Timing::InOrder if stamp.time < self.present => Timing::LateInGroup,

@@ -22,6 +22,7 @@ impl Task {
         let is_same_input = self.dbrps == old.dbrps;
         let predecessors = self.plan.predecessors(&old.plan, is_same_input);
         let pairs = || predecessors.iter().enumerate().filter_map(|(id, old)| Some((id, (*old)?)));
+
         // Nodes can exchange their state only in its encoded form.
         let nodes = pairs().map(|(_, id)| ("".into(), old.graph.slots[id].save())).collect();
         let times = SnapshotTimes { gap: (now, now), taken: now };
@@ -35,6 +36,7 @@ impl Task {
             _sharing: old.account.sharing(),
         }
         .encode();
+
         let needs = self.plan.lookbacks();
         let needed = old.plan.lookbacks();
         let is_out_of_reach = self.plan.out_of_reach(&old.plan);
@@ -66,6 +68,7 @@ impl Task {
             Ok(from.groups)
         };
         let groups = read().expect("a node can read the state of one that it continues");
+
         let resumption = Resumption {
             origin: SnapshotOrigin::Peer,
             taken: now,

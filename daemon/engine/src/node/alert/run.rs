@@ -126,6 +126,7 @@ impl AlertNode {
         let error = "alert flap thresholds are percentages and should be between 0 and 1";
         ensure(!alert.flapping || alert.flap_low.max(alert.flap_high) <= 1.0, error)?;
         let handlers = handlers::specs(&alert.handlers, source.name(), settings)?;
+
         let rules = Rules {
             history: alert.history.clamp(2, MAX_HISTORY) as usize,
             flapping: alert.flapping.then_some((alert.flap_low, alert.flap_high)),
@@ -136,6 +137,7 @@ impl AlertNode {
         let is_used = alert.conditions.each_ref().map(Option::is_some);
         let is_endless = alert.is_endless();
         let is_stream = start.plan.task_type() == TaskType::Stream;
+
         let evaluator = Evaluator {
             conditions,
             blank: Box::default(),
@@ -156,6 +158,7 @@ impl AlertNode {
             triggered: [0; 4],
             inhibited: 0,
         };
+
         Ok(Self {
             states: States::default(),
             differences: None,

@@ -208,6 +208,7 @@ impl<P> Accumulator<P> {
             Aggregate::Spread => {
                 let (low, high) = self.range.get_or_insert_with(|| (value.clone(), value.clone()));
                 for (bound, beyond) in [(low, Less), (high, Greater)] {
+                    // Nothing compares with NaN, so such a bound would never be replaced otherwise.
                     if order(value, bound) == Some(beyond)
                         || bound.as_float().is_some_and(f64::is_nan)
                     {
@@ -241,6 +242,8 @@ impl<P> Accumulator<P> {
             Aggregate::Percentile(_) => self.points.push(selected()),
             Aggregate::Top(count) | Aggregate::Bottom(count) => {
                 self.samples.push(Sample { tags: Some(tags.clone()), ..sample() });
+                // Trimming only at twice the count bounds the memory without ranking the samples at
+                // each point.
                 if self.samples.len() / 2 > count.max(32) {
                     keep_best(function, count, &mut self.samples);
                 }

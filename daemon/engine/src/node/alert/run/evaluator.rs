@@ -90,13 +90,18 @@ impl Evaluator {
         if level != Level::Ok && current.max(state.history.published()) == Level::Ok {
             state.gained = self.gained_tags(subject.point);
         }
+
+        // A task that lacks its history keeps a level until it has seen enough to change it.
         match out.doubt() {
             Doubt::Incomplete if level != current => return None,
             Doubt::LowerBound if level < current => return None,
             _ => {}
         }
+
         let point = subject.point;
         if subject.is_late {
+            // A late point can raise a level, but cannot lower one that a newer point has set. Nor
+            // can it show for how long a condition has held, which `for` needs.
             let has_delay = self.delay.as_ref().is_some_and(|delay| delay.duration.0 > 0);
             if has_delay && level > current && out.timing() == Timing::LateInSeries {
                 out.report_out_of_order(point);
@@ -106,6 +111,7 @@ impl Evaluator {
                 out.count_dropped(DropReason::OutOfOrder, point);
                 return None;
             }
+            // The events of an alert must not go back in time.
             time = time.max(state.history.last());
             if level > current {
                 state.kept = None;
@@ -120,6 +126,7 @@ impl Evaluator {
                 level = keeping.apply(&mut state.kept, current, level, end, out);
             }
         }
+
         if level > current.min(state.history.published()) && !subject.is_late {
             self.update_gained_tags(state, point);
         }
@@ -127,6 +134,7 @@ impl Evaluator {
             // An edit may have added `inhibit` to an alert that is on.
             self.inhibit(state, current != Level::Ok);
         }
+
         self.record_values(&mut state.values, level, point, out);
         state.history.note_time(time, out.now());
         let change = state.history.step(&self.rules, time, level);
@@ -134,6 +142,7 @@ impl Evaluator {
             return Some(event);
         }
 
+        // The topic must learn of a recovery even if no handler is to send it.
         if state.history.recovery_is_unpublished() {
             let body = self.body(state, state.history.duration(time), subject, out);
             self.raise(Body { quiet: true, ..body }, out);
@@ -142,6 +151,8 @@ impl Evaluator {
         if !subject.is_late {
             self.refresh(state, subject, time, out);
         }
+
+        // Most groups are OK and have nothing to remember, so they take no memory here.
         let is_idle = state.conditions.is_empty() && state.pending.is_none();
         if change.previous == Level::Ok && state.history.is_settled() && is_idle {
             *slot = None;

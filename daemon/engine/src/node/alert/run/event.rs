@@ -69,6 +69,9 @@ impl Evaluator {
     ) -> (Body, Vec<String>) {
         let PointView { name, tags, fields, time, .. } = of.point;
         let group = state.texts.group.clone();
+
+        // The order matters: the message can use the id, and the details and annotations can use
+        // both.
         let mut errors = Vec::new();
         let mut data = self.template_data(of.point, &group);
         let id = self.templates.id(&data, &mut state.texts, &mut errors);
@@ -78,6 +81,7 @@ impl Evaluator {
         data.message = Some(&message);
         let details = self.templates.details(&data, &mut errors);
         let annotations = self.templates.annotations(&data, &mut errors);
+
         let data = Data {
             name: name.clone(),
             task: self.task.clone(),
@@ -97,6 +101,7 @@ impl Evaluator {
                 None => ConditionValues::from_fields(fields, self.conditions.references()),
             },
         };
+
         let body = Body {
             id,
             message,
