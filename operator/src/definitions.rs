@@ -71,6 +71,7 @@ pub async fn run(context: Arc<Context>) {
         reports: Mutex::default(),
         reported: Notify::new(),
     });
+
     let mut watches = Vec::new();
     for scope in context.scopes() {
         watches.extend([
@@ -95,6 +96,9 @@ pub async fn run(context: Arc<Context>) {
                 )
             }),
         ]);
+
+        // Namespaces are cluster-scoped, so an operator that is limited to some of them cannot
+        // watch their labels.
         if scope.is_none() {
             let api = Api::<Namespace>::all(context.client.clone());
             let labels =
@@ -102,6 +106,7 @@ pub async fn run(context: Arc<Context>) {
             watches.push(shared.namespaces.watch(api, None, labels, &shared.changed).boxed());
         }
     }
+
     let work = async {
         // With an incomplete list, definitions would be deleted from the members.
         let _ = shared.changed.subscribe().wait_for(|()| shared.is_complete()).await;

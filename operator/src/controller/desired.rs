@@ -100,6 +100,7 @@ impl Desired {
             .extra_config
             .parse()
             .map_err(|e: toml::de::Error| Invalid::Toml(e.message().to_owned()))?;
+
         for owned in OWNED {
             let found = match owned.split_once('.') {
                 None => extra.contains_key(owned),
@@ -117,6 +118,7 @@ impl Desired {
         {
             return Err(Invalid::Variable(variable.name.clone()));
         }
+
         let names = Names::of(resource);
         let mut spec = resource.spec.clone();
         spec.tls = spec.tls.with_issued(&names.certificate());
@@ -132,6 +134,7 @@ impl Desired {
             extra,
             is_on_openshift: false,
         };
+
         if let Some(why) = build::pod_problem(&desired) {
             return Err(Invalid::PodTemplate(why));
         }

@@ -104,6 +104,7 @@ impl Snapshot {
                 }
             }
         }
+
         if let Some((ordinal, _)) = snapshot.contact()
             && let Ok(client) = snapshot.apis[&ordinal].reader()
         {

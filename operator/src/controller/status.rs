@@ -61,8 +61,10 @@ pub(super) fn next(
 ) -> KapacitorClusterStatus {
     let Subscriptions { members, influxdbs, reached, failures } = subscriptions;
     let old = cluster.status.clone().unwrap_or_default();
+
     let condition = |type_: &str, value: Option<bool>, reason: &str, message: &str| {
         let status = value.map_or("Unknown", |value| if value { "True" } else { "False" });
+        // By the conventions of Kubernetes, the time of a transition changes only with the status.
         let unchanged = find(&old, type_).filter(|old| old.status == status);
         Condition {
             type_: type_.to_owned(),
@@ -74,6 +76,7 @@ pub(super) fn next(
                 .map_or(Time(now), |old| old.last_transition_time.clone()),
         }
     };
+
     let phase = outcome.reason.phase();
     let reason = format!("{:?}", outcome.reason);
     let of_phase = |type_, wanted| {
@@ -102,6 +105,7 @@ pub(super) fn next(
             Some(error) => condition("SubscriptionsClean", Some(false), "CleanupFailed", error),
         },
     ];
+
     let ready_replicas = snapshot.pods.values().filter(|pod| pod.is_ready).count() as i32;
     let versions = snapshot.members.values().map(|member| &member.version);
     let images = snapshot.pods.values().filter_map(|pod| pod.image.as_ref());

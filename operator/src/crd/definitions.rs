@@ -206,6 +206,7 @@ fn notify_schema(generator: &mut SchemaGenerator) -> Schema {
     let duration = json_schema!({"x-kubernetes-int-or-string": true});
     let flag = json_schema!({"type": "boolean"});
     let text = json_schema!({"type": "string"});
+
     let options = [
         (
             "group-by",
@@ -250,6 +251,7 @@ fn notify_schema(generator: &mut SchemaGenerator) -> Schema {
         ),
         ("message", &text, "Template of the message, such as `{{ len .Alerts }} hosts are down`."),
     ];
+
     let properties = options.map(|(name, schema, description)| {
         let mut schema = schema.clone();
         schema.insert("description".to_owned(), description.into());

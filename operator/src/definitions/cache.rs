@@ -87,6 +87,7 @@ impl<T> Cache<T> {
     {
         let namespace = scope.map(str::to_owned);
         self.unlisted.lock().insert(namespace.clone(), FirstList::Awaited);
+
         async move {
             let mut events = pin!(watcher(api, Config::default().page_size(100)).default_backoff());
             let mut listed = BTreeSet::new();
@@ -107,6 +108,8 @@ impl<T> Cache<T> {
                     }
                     Ok(Event::Init) => listed.clear(),
                     Ok(Event::InitDone) => {
+                        // Objects that were deleted while the watch was broken get no event. The
+                        // watches of other namespaces share this cache, so their objects stay.
                         let is_elsewhere =
                             |key: &ObjectKey| scope.is_some_and(|scope| scope != key.namespace);
                         self.items
@@ -125,6 +128,7 @@ impl<T> Cache<T> {
                         }
                     }
                 }
+
                 changed.send_replace(());
             }
         }

@@ -80,6 +80,7 @@ impl Selection {
             .namespace_selector
             .clone()
             .and_then(|selector| parse("namespaceSelector", selector));
+
         // The tasks of a namespace that the operator does not see would be deleted.
         let watched = &options.namespaces;
         if !watched.is_empty()
@@ -94,6 +95,7 @@ impl Selection {
                 watched.join(", ")
             ));
         }
+
         // Otherwise any team could create a cluster that receives the Secrets of all others.
         let is_shared = options.shared_cluster_namespaces.contains(&namespace);
         if !is_shared && namespaces.is_some() {
@@ -101,6 +103,7 @@ impl Selection {
                 "spec.namespaceSelector is not allowed: add {namespace} to sharedClusterNamespaces in the operator's chart"
             ));
         }
+
         let mut influxdbs = BTreeMap::new();
         for influxdb in &spec.influxdb {
             for name in &influxdb.namespaces {
@@ -113,6 +116,7 @@ impl Selection {
                 }
             }
         }
+
         let databases = spec.namespace_databases.clone();
         let limit = spec.namespace_limit as usize;
         let unreadable = BTreeSet::new();
@@ -185,6 +189,7 @@ impl Selection {
             .filter(|definition| matches!(definition.spec, DefinitionSpec::Template(_)));
         let templates: BTreeMap<_, _> =
             templates.map(|template| ((&*template.namespace, &*template.name), template)).collect();
+
         let mut taken = BTreeSet::new();
         let mut usage = BTreeMap::<&str, (usize, usize)>::new();
         let mut entries = Vec::new();
@@ -201,10 +206,14 @@ impl Selection {
                 }
             };
             let key = DefinitionKey { kind, id: format!("{prefix}{}", definition.name), topic };
+
+            // A template in the task's namespace takes precedence over one in the cluster's.
             let found = template.and_then(|name| {
                 let places = [namespace, &*self.namespace];
                 places.into_iter().find_map(|place| templates.get(&(place, name)).copied())
             });
+
+            // The limits do not apply to the cluster's own namespace, which has no prefix.
             let (count, bytes) = usage.entry(namespace).or_default();
             *count += 1;
             *bytes += definition.bytes + found.map_or(0, |template| template.bytes);
@@ -223,11 +232,13 @@ impl Selection {
                 taken.insert((kind, key.id.clone()));
                 self.check(definition, template, found.map(|template| &**template)).err()
             };
+
             let is_checked = found
                 .into_iter()
                 .chain([definition])
                 .all(|definition| definition.checked.get().is_some());
             let influxdb = self.influxdb(namespace).filter(|_| kind == DefinitionKind::Task);
+            // A task must also be sent again when its template or its InfluxDB changes.
             let mut revision = definition.revision();
             revision.extend(found.map(|template| template.revision()));
             revision.extend(influxdb.iter().map(|name| format!("@{name}")));

@@ -239,6 +239,7 @@ pub(super) fn next(
         Some(ready) if verdict.reason.is_fault() => ready.message.clone(),
         _ => shorten(&verdict.message, MAX_MESSAGE),
     };
+
     let condition = |type_: &str, is_true: bool, has_message: bool| {
         let status = if is_true { "True" } else { "False" };
         let unchanged = old
@@ -255,6 +256,7 @@ pub(super) fn next(
                 .map_or(Time(now), |condition| condition.last_transition_time.clone()),
         }
     };
+
     let is_ready = verdict.reason.is_ready();
     let is_accepted = verdict.reason <= DefinitionReason::Pending || verdict.reason.is_fault();
     let is_stalled = verdict.reason >= DefinitionReason::Failing;
@@ -267,12 +269,14 @@ pub(super) fn next(
         condition("Stalled", is_stalled, is_stalled),
         condition("DeliveryFailing", cannot_deliver, cannot_deliver),
     ];
+
     let last_error = match &*verdict.error {
         "" if is_ready => "",
         "" => &message,
         _ if conditions == old.conditions && !old.last_error.is_empty() => &old.last_error,
         error => error,
     };
+
     DefinitionStatus {
         observed_generation: generation,
         members: match verdict.members {

@@ -79,6 +79,7 @@ pub(super) async fn run(shared: Arc<Shared>, key: ObjectKey) {
         let mut selected = shared.definitions();
         selected.retain(|definition| shared.selects(&selection, definition));
         let mut entries = selection.plan(selected);
+
         let revisions: Vec<_> =
             entries.iter().map(|entry| (entry.revision.clone(), entry.is_checked)).collect();
         let inputs = Some((cluster.resource_version(), revisions, selection.unreadable.clone()));
@@ -93,6 +94,7 @@ pub(super) async fn run(shared: Arc<Shared>, key: ObjectKey) {
             last_inputs = inputs;
             due = Instant::now() + wait;
         }
+
         sleep(MIN_INTERVAL).await;
         let _ = timeout_at(due, changed.changed()).await;
     }
@@ -116,13 +118,18 @@ impl ClusterSync {
             Err(error) => (Err(error), Vec::new()),
         };
         let result = self.converge(cluster, selection, &entries, api, &inventories).await;
+
         // Clusters without members report that themselves.
         context.metrics.reconciled("definitions", false, start.elapsed());
+
+        // A short failure leaves the previous report in place, so that it does not rewrite the
+        // status of every resource.
         if result.is_ok() {
             self.last_response = Some(Instant::now());
         } else if self.last_response.is_some_and(|at| at.elapsed() < PATIENCE) {
             return (None, POLL / 5);
         }
+
         let mut report = Report::new();
         for entry in entries.iter().filter(|entry| entry.is_checked) {
             let verdict = match (&entry.obstacle, &result) {
@@ -135,8 +142,11 @@ impl ClusterSync {
             };
             report.extend(verdict.map(|verdict| (entry.definition.revision(), verdict)));
         }
+
         let wait = match result {
+            // The next pass reads the outcome of the changes.
             Ok(true) => Duration::ZERO,
+            // Some resources have no verdict yet: they are unchecked, or their change is spreading.
             _ if report.len() < entries.len() => MIN_INTERVAL * 2,
             Ok(_) if entries.is_empty() => IDLE,
             _ => POLL,
@@ -154,16 +164,20 @@ impl ClusterSync {
         inventories: &[Inventory],
     ) -> anyhow::Result<bool> {
         ensure!(!cluster.spec.paused, "the cluster is paused");
+        // With a mistake the selection is unreliable, and whatever it lacks would be deleted.
         if let Some(mistake) = &selection.mistake {
             anyhow::bail!("the cluster has a mistake: {mistake}");
         }
         let api = api?;
+
         let keys: BTreeSet<_> = entries.iter().map(|entry| &entry.key).collect();
         self.attempts.retain(|key, _| keys.contains(key));
 
         let obsolete = obsolete(selection, entries, &inventories[0]);
         let mut outdated: Vec<&Entry> = entries.iter().collect();
         outdated.retain(|entry| {
+            // A recent change may still be spreading, or was rejected. Neither is worth sending
+            // again at once.
             let is_recent =
                 self.attempt(entry).is_some_and(|attempt| attempt.at.elapsed() < PATIENCE);
             entry.obstacle.is_none() && !is_recent && current(entry, &inventories[0]).is_none()
@@ -171,6 +185,7 @@ impl ClusterSync {
         if obsolete.is_empty() && outdated.is_empty() {
             return Ok(false);
         }
+
         let id = cluster.status.as_ref().and_then(|status| status.cluster_id.as_deref());
         let client = api.admin(id.context("the cluster has not formed yet")?)?;
         tracing::info!(deleted = obsolete.len(), sent = outdated.len(), "changing definitions");
@@ -193,6 +208,7 @@ impl ClusterSync {
         };
         let changes: Vec<_> = batch.iter().map(change).collect();
         let rejections = client.change_managed(&changes).await?;
+
         for entry in batch {
             let rejection =
                 rejections.iter().find(|rejection| rejection.key == entry.key).map(|rejection| {
@@ -218,6 +234,7 @@ impl ClusterSync {
     /// then, members may also still report the fault of the previous version.
     fn verdict(&mut self, entry: &Entry, inventories: &[Inventory]) -> Option<Verdict> {
         let verdict = judge(entry, inventories);
+        // All members have this revision, so the attempt is over.
         if verdict.reason <= DefinitionReason::Disabled {
             self.attempts.remove(&entry.key);
         }
@@ -235,9 +252,11 @@ impl ClusterSync {
     async fn read_secrets(&mut self, context: &Context, entries: &mut [Entry]) {
         let needed: BTreeSet<SecretKey> = entries.iter().flat_map(secret_keys).collect();
         self.secrets.retain(|key, (at, value)| {
+            // A failure is kept only briefly, so that a Secret is found soon after it is created.
             let lifetime = if value.is_ok() { SECRET_TTL } else { POLL / 5 };
             needed.contains(key) && at.elapsed() < lifetime
         });
+
         let missing = needed.into_iter().filter(|key| !self.secrets.contains_key(key));
         let reads = missing.map(|key| async move {
             let value = read_secret(context, &key).await.map_err(|error| format!("{error:#}"));
@@ -245,6 +264,8 @@ impl ClusterSync {
         });
         let reads = stream::iter(reads.collect::<Vec<_>>()).buffer_unordered(CONCURRENCY);
         self.secrets.extend(reads.collect::<Vec<_>>().await);
+
+        // A changed Secret thus changes the revision, and the handler is sent again.
         for entry in entries {
             for key in secret_keys(entry) {
                 let (_, value) = &self.secrets[&key];
@@ -267,9 +288,11 @@ pub(super) fn judge(entry: &Entry, inventories: &[Inventory]) -> Verdict {
     let fault = |state: &ManagedState| state.fault.map(DefinitionReason::from);
     let worst = states.iter().max_by_key(|state| (fault(state), !state.error.is_empty()));
     let error = worst.map(|state| in_kubernetes_terms(&state.error)).unwrap_or_default();
+
     let id = &entry.key.id;
     let is_pending = running == 0 || running < members;
     let fault = worst.and_then(|state| fault(state));
+    // A fault that counts as ready must not hide that some members do not run the definition yet.
     let verdict = if let Some(reason) = fault
         && !(is_pending && reason.is_ready())
     {
@@ -332,12 +355,18 @@ pub(super) fn obsolete(
     let owners = entries.iter().filter(|entry| entry.keeps_its_id());
     let owners: BTreeMap<_, _> =
         owners.map(|entry| ((entry.key.kind, &entry.key.id), entry)).collect();
+
     let is_obsolete = |state: &&ManagedState| {
         let Some(owner) = owners.get(&(state.key.kind, &state.key.id)) else {
+            // The resource may still exist, in a namespace that the operator cannot read.
             return !selection.may_have_unread_resource(&state.key.id);
         };
+
         // A handler that moves to another topic stays until its successor is in place.
         let has_moved = owner.key != state.key && current(owner, inventory).is_some();
+
+        // An old version normally runs until it is replaced. It must not keep an access that its
+        // namespace has lost.
         let namespace = &owner.definition.namespace;
         let has_lost_database =
             state.databases.iter().any(|database| !selection.may_stream(namespace, database));
@@ -354,6 +383,7 @@ async fn read_members(
 ) -> anyhow::Result<(MemberApi, Vec<Inventory>)> {
     const NO_MEMBER: &str = "no member is ready";
     ensure!(cluster.status.as_ref().is_some_and(|status| status.ready_replicas > 0), NO_MEMBER);
+
     let names = Names::of(cluster);
     let params =
         ListParams::default().labels(&format!("{},{}", names.selector_text(), name::MANAGED));
@@ -365,6 +395,8 @@ async fn read_members(
         pod.metadata.deletion_timestamp.is_none()
             && conditions.any(|condition| condition.type_ == "Ready" && condition.status == "True")
     });
+
+    // One member that responds is enough, because it passes changes on to the others.
     let key = Arc::new(member::admin_key(context, cluster).await?);
     let requests = pods.iter().map(|pod| read_member(context, &names, pod, key.clone()));
     let mut first = Err(anyhow::anyhow!(NO_MEMBER));
