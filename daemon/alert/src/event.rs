@@ -194,6 +194,7 @@ impl Event {
             hops,
             condition_values,
         } = origin;
+
         let data = Data {
             name,
             task,
@@ -208,6 +209,7 @@ impl Event {
             gained_tags,
             condition_values,
         };
+
         let details = Details::of_text(details);
         let body = Body {
             id,

@@ -184,6 +184,7 @@ impl Inquiry<'_> {
             Ok(both) => both,
             Err(why) => return Ok(not_running(id, &why)),
         };
+
         let alerts = AlertSnapshot::take(self.app).await?;
         self.add_alerts_of_topics(&mut state, &alerts, paths);
         samples.add_groups(&state, &self.selected);
@@ -210,6 +211,7 @@ impl Inquiry<'_> {
             }
             ranking::choose(stories, self.alert.as_ref())
         });
+
         let is_active = stories.iter().any(|story| story.active.is_some());
         let complete = |story| self.complete(story, &samples, &copy, &state, sources, &alerts);
         let (stories, missing): (Vec<_>, Vec<_>) =
@@ -237,6 +239,7 @@ impl Inquiry<'_> {
             }
             (None, None) => samples.absence.clone().unwrap_or_else(words::no_alert_node),
         };
+
         notes.extend(samples.notes.iter().cloned());
         notes.extend(notes_on_task(&findings, &state, verdict.cause));
         notes.retain(|note| !verdict.answer.contains(note));

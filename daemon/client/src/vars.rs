@@ -79,6 +79,7 @@ fn read_var(name: &str, var: &Json, budget: &mut usize) -> Result<Var, InvalidDe
         Json::String(text) => text.clone(),
         other => return Err(invalid(format!("its description must be a string, got {other}"))),
     };
+
     let unparsable = |noun, e: String| {
         InvalidDefinition::var(
             name,
@@ -87,6 +88,7 @@ fn read_var(name: &str, var: &Json, budget: &mut usize) -> Result<Var, InvalidDe
     };
     let value = match (kind, &var["value"]) {
         (VarType::Star, _) => Some(Value::Star),
+        // These two errors have the wording of the original.
         (_, Json::Null) => return Err(invalid("unsupported Var type <nil>.".into())),
         (VarType::String | VarType::Regex | VarType::Lambda, Json::Number(_)) => {
             return Err(invalid("unsupported Var type json.Number.".into()));
@@ -118,6 +120,7 @@ fn read_var(name: &str, var: &Json, budget: &mut usize) -> Result<Var, InvalidDe
         }
         _ => None,
     };
+
     let mismatch = || invalid(format!("expected type {}, got {}", kind.word(), var["value"]));
     Ok(Var { kind, value: Some(value.ok_or_else(mismatch)?), description })
 }

@@ -131,22 +131,28 @@ pub fn plan_add(
     if hello.initialized && hello.cluster != cluster {
         return Err(AddError::InAnotherCluster { member, cluster: hello.cluster });
     }
+
     let ours = hello.cluster == cluster;
     if ours && roster.live(&member).is_some() {
         return Ok(AddStep::AlreadyMember);
     }
+    // The member was removed while it was away, and has not noticed yet.
     if ours && roster.removed(&member).is_some() {
         return Err(AddError::NotYetReset { member });
     }
+
     let theirs = hello.protocols;
     if let Some((id, entry)) =
         roster.live_members().find(|(_, entry)| !entry.protocols.overlaps(theirs))
     {
         return Err(AddError::NoCommonProtocol { theirs, member: *id, ours: entry.protocols });
     }
+    // A member with a tombstone already has an entry, and needs no further room.
     if roster.get(&member).is_none() && roster.entries().count() >= MAX_MEMBERS {
         return Err(AddError::Full);
     }
+
+    // All addresses are checked before the first one is dialled.
     for service in Service::ALL {
         let address = service.address(&hello.addresses).clone();
         if !is_host_port(&address) {
@@ -156,6 +162,7 @@ pub fn plan_add(
             return Err(AddError::OwnAddress { service, address });
         }
     }
+
     for service in Service::ALL {
         let address = service.address(&hello.addresses).clone();
         match dialled.get(&service) {
@@ -167,6 +174,7 @@ pub fn plan_add(
             Some(Ok(())) => {}
         }
     }
+
     Ok(AddStep::Admit(admission(roster, own, hello)))
 }
 

@@ -122,6 +122,7 @@ pub fn plan(
 ) -> Vec<SubscriptionChange> {
     let needed: BTreeSet<&Source> =
         sources.iter().filter(|source| desired.includes(source)).collect();
+
     let mut first = Vec::new();
     let mut last = Vec::new();
     let mut in_place = BTreeSet::new();
@@ -153,6 +154,8 @@ pub fn plan(
         } else {
             continue;
         };
+
+        // A subscription with this member's name must go before it can be created anew.
         let drops = if is_ours { &mut first } else { &mut last };
         drops.push(SubscriptionChange::Drop {
             source: subscription.source.clone(),
@@ -160,6 +163,7 @@ pub fn plan(
             reason,
         });
     }
+
     let missing = needed.into_iter().filter(|source| !in_place.contains(*source));
     first.extend(missing.map(|source| SubscriptionChange::Create { source: source.clone() }));
     first.append(&mut last);

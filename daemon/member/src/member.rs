@@ -82,6 +82,7 @@ impl Member {
         self.now = Now { elapsed: self.now.elapsed.max(now.elapsed), ..now };
         self.events.set_now(self.now);
         self.sync_if_stalled();
+
         let now = self.now.elapsed;
         match input {
             Input::Raise(event) => self.events.raise(event),
@@ -132,6 +133,7 @@ impl Member {
             Input::Stop => self.stop(),
             Input::Tick => self.tick(),
         }
+
         self.pump();
     }
 

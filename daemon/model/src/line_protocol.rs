@@ -214,6 +214,7 @@ pub fn select(
         wanted,
         version,
     };
+
     let mut selection = Selection::with_room();
     let mut recent = None;
     let mut errors = LineErrors::default();
@@ -226,6 +227,9 @@ pub fn select(
             at = body.len() - rest.len();
             continue;
         }
+
+        // The fast path takes only plain lines of known series. The full parser gets the others,
+        // and words the errors.
         let end = parser::line_end(body, at);
         let line = parser::trim(&body[at..end]);
         at = end + 1;
@@ -241,6 +245,7 @@ pub fn select(
             }
         }
     }
+
     selection.uses_default_time = context.uses_default_time.get();
     selection.errors = errors;
     selection

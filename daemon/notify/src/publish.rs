@@ -75,6 +75,7 @@ impl Publisher {
         let internal =
             handlers.of_topic(&event.topic).filter(|handler| handler.action().is_internal());
         for handler in internal.cloned().collect::<Vec<_>>() {
+            // The event's own topic counts as visited, so that publishing back to it is a loop.
             self.visited.insert(Visit::of(event));
             match handler.judge(event) {
                 Verdict::Matched => {}
@@ -84,6 +85,7 @@ impl Publisher {
                     continue;
                 }
             }
+
             if let Some(aggregate) = handlers.aggregates.get_mut(&handler.name()) {
                 if is_silenced {
                     continue;
@@ -100,6 +102,7 @@ impl Publisher {
                 }
                 continue;
             }
+
             for target in handler.action().targets() {
                 let Some(event) = event.published_to(target.into()) else {
                     unpublished.push(Unpublished::Loop);

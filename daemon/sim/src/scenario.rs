@@ -84,6 +84,7 @@ fn execute(world: &mut World, words: &[&str]) -> Result<String> {
             let name = EventName::critical(topic, id, at);
             world.raise(&hosts(world, on)?, &name);
         }
+
         ["run", time] => world.run(duration(time)?),
         ["kill", n] => world.kill(host(world, n)?),
         ["stop", n] => world.stop(host(world, n)?),
@@ -94,6 +95,7 @@ fn execute(world: &mut World, words: &[&str]) -> Result<String> {
         ["trap", "attempt"] => world.trap = Some(Trap::Attempt),
         ["trap", "arrival"] => world.trap = Some(Trap::Arrival),
         ["receiver", mode] => world.receiver = Receiver::from_str(mode, false)?,
+
         ["partition", sides] => {
             let (one, other) = sides.split_once('|').ok_or("expected mA,mB|mC")?;
             world.network.partition(&hosts(world, one)?, &hosts(world, other)?);
@@ -106,8 +108,10 @@ fn execute(world: &mut World, words: &[&str]) -> Result<String> {
         }
         ["heal"] => world.network.heal(),
         ["loss", percent] => world.network.quality.loss = percent.parse::<f64>()? / 100.0,
+
         ["add", by, n] => return Ok(outcome(world.add(host(world, by)?, host(world, n)?))),
         ["remove", by, n] => return Ok(outcome(world.remove(host(world, by)?, host(world, n)?))),
+
         ["owners", topic] => {
             let up = world.nodes.iter().filter(|node| node.is_up()).map(|node| node.id);
             let owners = dedup::order(topic, up);

@@ -377,6 +377,8 @@ impl World {
     fn step(&mut self, until: Duration) -> bool {
         let Some((at, happening)) = self.agenda.pop(until) else { return false };
         self.now = self.now.max(at);
+
+        // Whatever was scheduled for an earlier life of a node has ended with that process.
         match happening {
             Happening::Input(n, life, input) => {
                 if self.nodes[n].life == life {

@@ -82,6 +82,7 @@ impl Executor for OutputExecutor {
                 });
             }
             Output::Attempt { attempt, handler } => self.attempts.push((attempt, handler)),
+
             Output::ClusterChanged { cluster, state } => {
                 self.dialer.header.cluster = cluster;
                 if state == ClusterState::Initialized {
@@ -111,6 +112,7 @@ impl Executor for OutputExecutor {
             }
             Output::NeedCluster => self.notice(Notice::NeedCluster),
             Output::Stopped => self.notice(Notice::Stopped),
+
             Output::Record(update) => self.deliverer.services.history.record(update),
             Output::Activity(activity) => {
                 self.deliverer.services.history.record_activity(*activity);

@@ -115,6 +115,7 @@ async fn start_parts(
     )?;
     let app = Arc::new(base.into_app(addrs.http.port(), log, crash_file)?);
     warn_of_mode(&config, state);
+    // A member that was restored from a backup runs no tasks until it is confirmed or added.
     if is_unconfirmed {
         tracing::warn!(service = "run", "{}: {}", problems::UNCONFIRMED, problems::CONFIRM);
         app.tasks.hold();
@@ -323,16 +324,25 @@ impl Handle {
         let began = tokio::time::Instant::now();
         // The deadline of a step, in tenths of the whole timeout.
         let by = |tenths| began + timeout * tenths / 10;
+
+        // This comes first, so that it does not count as a crash if the process is killed while it
+        // stops.
         let crash_file = self.app.crash_file.clone();
         let crash_file_removed = tokio::task::spawn_blocking(move || crash_file.stop());
         self.app.services.crash_guard.stop(timeout / 20).await;
         let _ = tokio::time::timeout_at(by(1), crash_file_removed).await;
+
+        // The inputs stay open meanwhile, because the tasks run here until others have taken them
+        // over.
         if tokio::time::timeout_at(by(2), self.app.tasks.hand_over()).await.is_err() {
             tracing::warn!(
                 service = "run",
                 "stopping before other members have taken over all tasks: raise [http] shutdown-timeout"
             );
         }
+
+        // The inputs end before the tasks are saved. Followers of the log and previews would keep
+        // their requests open, and the server waiting.
         let _ = self.http_stop.send(true);
         self.app.log.end_followers();
         self.app.previews.stop();
@@ -342,9 +352,14 @@ impl Handle {
             self.app.recordings.runs.stop_all(timeout / 20);
             self.app.replays.runs.stop_all(timeout / 20);
         });
+
+        // Tasks handle their queued points as they stop, so the writers are flushed after them.
         let _ = tokio::time::timeout_at(by(6), self.app.tasks.suspend_all(by(5))).await;
         let _ = tokio::time::timeout_at(by(7), self.app.cluster_writer.flush()).await;
         self.app.influxdb_writer.stop(by(7)).await;
+
+        // The tasks raise no more events, so the member can hand over the pending ones. The RPC
+        // port stays open until then, for the reports of the other members.
         self.app.member.tell(Input::Stop);
         if tokio::time::timeout_at(by(8), self.stopped).await.is_err() {
             tracing::warn!(
@@ -353,11 +368,14 @@ impl Handle {
             );
         }
         let _ = self.rpc_stop.send(true);
+
         let written = self.app.member.command(member::Command::Barrier);
         if !matches!(tokio::time::timeout_at(by(9), written).await, Ok(Ok(_))) {
             tracing::error!(service = "run", "the last writes did not reach the disk");
         }
         self.app.services.history.flush().await;
+
+        // The store can be closed only when everything that uses it has ended.
         self.app.runner.end_workers();
         self.app.member.end();
         self.app.subscription_syncs.stop().await;

@@ -118,6 +118,7 @@ pub(super) async fn follow(
         story.steps.extend(last_recovery(inquiry, story, alerts));
         return Ok(());
     };
+
     if !active.is_published {
         if active.is_inhibited {
             let causes = alerts.matching(|other| other.inhibits(&active.alert));
@@ -127,6 +128,7 @@ pub(super) async fn follow(
         }
         return Ok(());
     }
+
     let body = event_body(active);
     let inline = copy.inline_handlers(body.source.name()).into_iter();
     let inline =
@@ -148,6 +150,7 @@ pub(super) async fn follow(
         story.steps.push(Step::new(if is_on { "handler" } else { "then" }, subject, &result));
         outcomes.extend(cause.map(|cause| (cause, format!("{}: {result}", name.handler))));
     }
+
     outcomes.sort_by_key(|(cause, _)| std::cmp::Reverse(*cause));
     let mut cause = outcomes.first().map_or(Cause::NoHandler, |(cause, _)| *cause);
     let mut sentences = vec![story.verdict.answer.clone()];
@@ -157,6 +160,7 @@ pub(super) async fn follow(
         cause = cause.max(Cause::Acknowledged);
         sentences.push(format!("Acknowledged by {author}."));
     }
+
     if outcomes.is_empty() {
         let start = if is_on { "Not sent" } else { "It will not be sent" };
         sentences.push(match &story.path.options.topic {
@@ -172,6 +176,7 @@ pub(super) async fn follow(
             outcomes.iter().map(|(_, outcome)| words::sentence(&format!("Handler {outcome}"))),
         );
     }
+
     if story.verdict.cause != Cause::Waiting {
         cause = story.verdict.cause;
     }

@@ -42,6 +42,7 @@ pub(super) async fn latest(inquiry: &Inquiry<'_>) -> ExplainResult<Samples> {
     let (Ok(state), Ok(queries)) = (state, plan.past_queries(settings, now, now)) else {
         return Ok(samples);
     };
+
     let runs: Vec<_> = state
         .groups()
         .filter_map(|(node, _, state)| match state {
@@ -49,6 +50,7 @@ pub(super) async fn latest(inquiry: &Inquiry<'_>) -> ExplainResult<Samples> {
             _ => None,
         })
         .collect();
+
     let deadline = Instant::now() + inquiry.patience();
     let mut empty = None;
     for (number, (mut past, (node, at))) in queries.into_iter().zip(runs).enumerate() {
@@ -76,6 +78,7 @@ pub(super) async fn latest(inquiry: &Inquiry<'_>) -> ExplainResult<Samples> {
             }
         }
     }
+
     let rows = std::mem::take(&mut samples.rows);
     let wanted = rows.iter().filter(|rows| is_selected(inquiry, rows));
     samples.add(wanted.map(|rows| Sample {
@@ -83,6 +86,7 @@ pub(super) async fn latest(inquiry: &Inquiry<'_>) -> ExplainResult<Samples> {
         data: Data::Rows(rows.clone()),
     }));
     samples.rows = rows;
+
     if let Some(statement) = empty {
         let mistake = timeout(inquiry.patience(), wrong_name(inquiry, &statement)).await;
         let why = mistake

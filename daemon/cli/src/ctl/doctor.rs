@@ -60,6 +60,7 @@ async fn run(call: Call) -> CommandResult {
     let cluster = client.cluster().await?;
     let ProblemList { mut problems, idle } = client.problem_list().await?;
     let are_clocks_reported = problems.iter().any(|problem| problem.kind == "clock");
+
     let mut checked = Vec::new();
     let mut unchecked = Vec::new();
     for member in &cluster.members {
@@ -74,6 +75,7 @@ async fn run(call: Call) -> CommandResult {
             Err(error) => unchecked.push((member, error)),
         }
     }
+
     let mut findings = Vec::new();
     for (member, error) in unchecked {
         if is_silent(member, &checked) {
@@ -88,6 +90,7 @@ async fn run(call: Call) -> CommandResult {
             findings.push(not_checked(member, &error));
         }
     }
+
     findings.extend(problems.into_iter().map(reported));
     findings.extend(ports(&cluster, &checked));
     if !are_clocks_reported {
@@ -101,6 +104,7 @@ async fn run(call: Call) -> CommandResult {
         let remedy = "set [cluster] share-definitions to the same value on all members";
         findings.push(Finding::new("some members share their tasks, and others do not", remedy));
     }
+
     let responded = checked.len();
     let members = cluster.members.len();
     let data =

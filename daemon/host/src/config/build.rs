@@ -38,11 +38,13 @@ pub(super) fn build(draft: &Draft, flags: &Flags) -> Config {
     if hostname.contains(|c: char| c.is_whitespace() || c == '/') {
         top.invalid("hostname", format!("invalid host name {hostname:?}"));
     }
+
     let guard = connect::Guard::parse(flags.blacklist_cidrs.as_deref().unwrap_or_default());
     let guard = guard.map_err(|e| ConfigError::new(Origin::Flag("blacklist-cidrs"), "", e));
     let disabled = flags.disable_handlers.iter().flat_map(|kinds| kinds.split(',')).map(str::trim);
     let auth = build_auth(&draft.table("auth"), draft.table("http").get("auth-enabled"));
     let rpc = draft.table("rpc");
+
     Config {
         source: draft.source.clone(),
         flags: flags.clone(),
@@ -135,6 +137,7 @@ fn build_cluster(table: &Element<'_>) -> Cluster {
     if roles != ["worker"] {
         table.invalid("roles", format!("must be [\"worker\"], got {roles:?}"));
     }
+
     let mut keys = table.parse_each("keys", ClusterKey::parse);
     let mut admin_keys = table.parse_each("admin-keys", AdminKey::parse);
     let own_keys = keys.len();
@@ -153,6 +156,7 @@ fn build_cluster(table: &Element<'_>) -> Cluster {
     if let Some(path) = &admin_keys_file {
         admin_keys.extend(table.or_report("admin-keys-file", read_admin_keys(path)));
     }
+
     let interval = Duration::from_millis(200);
     let sync_interval = Duration::from_secs(30);
     Cluster {

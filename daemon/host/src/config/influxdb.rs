@@ -98,6 +98,7 @@ fn build_one(element: &Element<'_>, hostname: &str) -> InfluxDb {
         let text = "http-shared-secret is not supported: use username and password, or token";
         element.report("http-shared-secret", "", text);
     }
+
     let name = element.text("name");
     let protocol = element.text("subscription-protocol");
     let protocols = [Protocol::Http, Protocol::Https, Protocol::Udp];
@@ -111,12 +112,14 @@ fn build_one(element: &Element<'_>, hostname: &str) -> InfluxDb {
             );
             Protocol::Http
         });
+
     let compression = element.text("compression");
     if !["gzip", "none"].contains(&compression) {
         let text =
             format!("Invalid compression, must be one of 'gzip' or 'none', got {compression}");
         element.report("compression", "", text);
     }
+
     let mode = match element.text("subscription-mode") {
         "server" => Mode::Server,
         "none" => Mode::None,
@@ -124,6 +127,7 @@ fn build_one(element: &Element<'_>, hostname: &str) -> InfluxDb {
     };
     let host = Some(element.text("kapacitor-hostname")).filter(|host| !host.is_empty());
     let sync_interval = element.nonzero_duration("subscriptions-sync-interval");
+
     InfluxDb {
         enabled: element.get("enabled"),
         name: name.to_owned(),

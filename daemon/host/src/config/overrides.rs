@@ -67,6 +67,7 @@ pub fn update(
     if changes_list && (!set.is_empty() || !delete.is_empty()) {
         return invalid("cannot provide both set/delete and add/remove actions in the same update");
     }
+
     let (name, element) = match path.split_once('/') {
         Some((name, element)) => (name, Some(element)),
         None => (path, None),
@@ -74,12 +75,15 @@ pub fn update(
     if !name.chars().all(|c| c.is_alphanumeric() || "-_+".contains(c)) {
         return invalid(&format!("invalid section name {name:?}"));
     }
+
     let mut stored = stored.clone();
+    // Only one element of a section can be the default.
     if makes_default(&set) || makes_default(&add) {
         for (_, other) in stored.iter_mut().filter(|(key, _)| key.split('/').next() == Some(name)) {
             other.options.remove(DEFAULT);
         }
     }
+
     let mut changed = None;
     match (element, changes_list) {
         (None, false) => return invalid("element not specified, are you missing a trailing '/'?"),
@@ -108,6 +112,7 @@ pub fn update(
         }
         (Some(_), true) => return invalid("add and remove apply to a section, not to an element"),
     }
+
     stored.retain(|_, entry| *entry != Override::default());
     Ok((stored, changed))
 }

@@ -356,6 +356,7 @@ impl Cluster for DeliveryOrder {
             order.sort_by_key(|id| !self.members[id]);
             return order;
         }
+
         let inline = AnonymousTopic::is(&event.topic);
         let instances = self.tasks.get(&event.body.data.task);
         let rank = |id: &MemberId| {
@@ -368,6 +369,8 @@ impl Cluster for DeliveryOrder {
                 None => Some(if self.members[id] { 2 } else { 3 }),
             }
         };
+
+        // The sort is stable, so members of the same rank stay in the topic's hash order.
         let mut order = self.of_topic(&event.topic);
         order.retain(|id| rank(id).is_some());
         order.sort_by_key(rank);

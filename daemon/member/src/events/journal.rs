@@ -28,6 +28,7 @@ impl Events {
         let mut collected = Vec::new();
         let mut reports = Vec::new();
         let mut unreported = BTreeMap::new();
+
         for bytes in journal {
             let mut state = None;
             match Record::decode(bytes)? {
@@ -60,6 +61,7 @@ impl Events {
                 }
                 Record::Unknown => {}
             }
+
             let Some(state) = state else { continue };
             let key = row_key(&state.topic, &state.id);
             let order = |state: &TopicState| (state.position, state.version().changed_at);
@@ -67,6 +69,7 @@ impl Events {
                 states.insert(key, state);
             }
         }
+
         for (queue, position) in positions {
             self.dedup.restore_done(queue, position);
         }
@@ -75,6 +78,8 @@ impl Events {
         self.restore_states(states.into_values());
         self.restore_windows(collected);
         self.observe_restored(waiting);
+
+        // The pending events come after the positions, which tell those that are already done.
         for (index, (event, handler)) in pending.into_iter().enumerate() {
             let mut ranges =
                 withdrawn.get(&row_key(&event.topic, &event.body.id)).into_iter().flatten();

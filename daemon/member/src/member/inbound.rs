@@ -37,20 +37,27 @@ impl Member {
     /// Applies the checks listed under "Authorization" in RPC.md, in that order.
     fn authorize(&self, header: &Header, request: &Request) -> Result<(), Refusal> {
         use Request::{AddMe, Drain, Hello, Join, Roster, TakeKey};
+
+        // The caller means a member that used to have this address.
         if header.to.is_some_and(|to| to != self.id) {
             return Err(Refusal::OtherMember { id: self.id });
         }
+
+        // The responses to these calls confirm changes that must be on the disk first.
         if let Some(why) = &self.disk_error
             && matches!(request, Join(_) | TakeKey(_) | Roster(_) | Drain)
         {
             return Err(Refusal::Disk(why.as_str().into()));
         }
+
+        // These calls are part of joining, so the two members need not be in one cluster yet.
         if matches!(request, Hello | Join(_) | AddMe(_) | TakeKey(_)) {
             return Ok(());
         }
         if header.cluster != self.cluster() {
             return Err(Refusal::OtherCluster { cluster: self.cluster() });
         }
+
         let tombstone = self.gossip.roster().removed(&header.from);
         let is_allowed = match request {
             _ if self.gossip.roster().live(&header.from).is_some() => true,
@@ -58,9 +65,12 @@ impl Member {
             Roster(entries) => entries.iter().any(|(id, entry)| {
                 *id == header.from && !entry.removed && entry.epoch > tombstone.unwrap_or(0)
             }),
+            // A removed member may still hand over its pending events.
             Request::Frame(Frame { is_handover, .. }) => *is_handover && tombstone.is_some(),
             _ => false,
         };
+
+        // A removed caller learns of its removal from this refusal.
         match tombstone {
             _ if is_allowed => Ok(()),
             Some(epoch) => Err(Refusal::Removed { epoch }),

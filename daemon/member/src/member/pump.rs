@@ -81,6 +81,7 @@ impl Member {
     fn handle_gossip_event(&mut self, event: GossipEvent) {
         // A flood of refused packets must not cause a new delivery order for each.
         self.view_changed |= !matches!(event, GossipEvent::Refused { .. });
+
         match event {
             GossipEvent::Up(id, _) => {
                 self.log_member(Info, "member is up", id);

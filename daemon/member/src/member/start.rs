@@ -32,12 +32,14 @@ impl Member {
         let identity = IdentityRow { member: id, boot, ..stored.identity()?.unwrap_or(fresh) };
         let roster = stored.rows_of(ROSTER).next().map_or(Ok(Roster::new()), Roster::from_bytes);
         let roster = roster.map_err(|e| Damaged { what: "the roster", why: e.to_string() })?;
+
         let mut specs = Specs::new(id, identity.highest);
         specs.expire(now.wall);
         for spec in stored_specs(stored) {
             let (key, state) = spec?;
             specs.restore(key, state);
         }
+
         let gossip_config = gossip::Config {
             roles: config.roles.clone(),
             location: config.location.clone(),
@@ -47,9 +49,11 @@ impl Member {
             keys: key_ring(&config, &identity.key),
             ..gossip::Config::new(id, boot, identity.cluster, config.addresses.clone())
         };
+
         let stored_entry = roster.records([id]);
         let former_address = roster.live(&id).map(|entry| entry.addresses.rpc.clone());
         let former_address = former_address.filter(|address| *address != config.addresses.rpc);
+
         let mut member = Self {
             now,
             id,
@@ -73,6 +77,7 @@ impl Member {
             rng: StdRng::seed_from_u64(config.seed ^ 0x6d65_6d62_6572),
             config,
         };
+
         member.begin(&stored.journal)?;
         let entry = member.gossip.roster().records([id]);
         if entry != stored_entry {

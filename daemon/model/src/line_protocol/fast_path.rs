@@ -27,11 +27,15 @@ pub(super) fn read<'a>(
     if text[space] == b'\n' {
         return None;
     }
+
     let Interner { names, series, values, layouts } = interner;
     let Series { name, tags, hash, layout, wanted, .. } = series.find(&text[..space])?;
+    // A series begins with the fields that are known for its measurement.
     if layout.is_empty() {
         layout.clone_from(layouts.of(name));
     }
+
+    // The fields of an unwanted line are checked, too, but their values are not kept.
     let measurement = selection.index_of(name, context.wanted);
     let measurement = &mut selection.measurements[measurement];
     values.clear();
@@ -39,6 +43,7 @@ pub(super) fn read<'a>(
     let kept = is_wanted.then_some(&mut *values);
     let end = fields(&text[space..], layout, names, kept)
         .and_then(|rest| end_of_line(rest, context, recent));
+
     if let Some((time, _)) = end {
         measurement.count(time, context);
         if is_wanted {
@@ -57,6 +62,7 @@ pub(super) fn read<'a>(
             }));
         }
     }
+
     if layout.has_learned() {
         let learned = Arc::make_mut(layout).learned();
         layouts.set(name, layout);

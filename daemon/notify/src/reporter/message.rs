@@ -86,12 +86,14 @@ pub(super) fn compose(facts: &Facts<'_>, policy: &Policy, group: &Group) -> Opti
     if lines.is_empty() {
         return None;
     }
+
     let keeps_tags = policy.refresh.is_some();
     for line in &mut lines {
         line.set_tags(group, keeps_tags);
         line.build_message();
     }
     let report = report(facts.now, group, &lines, keeps_tags);
+
     lines.sort_by_key(|line| (Reverse(line.event.body.level), line.news.is_none()));
     let news: Vec<_> = lines.iter().filter_map(|line| line.news.clone()).collect();
     let is_on = |event: &Event| {
@@ -116,6 +118,7 @@ pub(super) fn compose(facts: &Facts<'_>, policy: &Policy, group: &Group) -> Opti
         alerts: lines.into_iter().map(listed).collect(),
     };
     content.alerts.sort_by_key(|alert| Reverse(alert.trouble()));
+
     let first = &content.alerts[0].event;
     let mut event = match &content.key {
         None => Event { forced: None, ..Event::clone(first) },
@@ -126,6 +129,7 @@ pub(super) fn compose(facts: &Facts<'_>, policy: &Policy, group: &Group) -> Opti
     event.previous = group.level;
     Arc::make_mut(&mut event.body).message = content.message();
     event.group = Some(Arc::new(content));
+
     // A template that fails must not cost the message, so the default text stays then.
     let own = policy
         .message
@@ -158,6 +162,7 @@ fn lines(facts: &Facts<'_>, policy: &Policy, group: &Group) -> Vec<Line> {
     let situation = Situation::new(facts, policy);
     let (missed, on): (Vec<&Candidate>, Vec<_>) =
         group.candidates.values().partition(|candidate| candidate.has_ended);
+
     let mut lines = Vec::new();
     for alert in on {
         let body = &alert.event.body;
@@ -178,6 +183,7 @@ fn lines(facts: &Facts<'_>, policy: &Policy, group: &Group) -> Vec<Line> {
             lines.push(Line::new(alert.current(facts, level), news));
         }
     }
+
     for alert in group.gone() {
         let state = (facts.state)(&group.handler.topic, &alert.id);
         let is_ahead =
@@ -190,6 +196,7 @@ fn lines(facts: &Facts<'_>, policy: &Policy, group: &Group) -> Vec<Line> {
             _ => Some(end(&state, false)),
         });
     }
+
     // An alert that came and went is shown as on if nothing else is as bad. Otherwise it would page
     // no one.
     let level = lines.iter().map(|line| line.event.body.level).max().unwrap_or_default();

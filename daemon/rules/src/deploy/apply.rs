@@ -34,6 +34,7 @@ pub async fn apply(
 ) -> TaskResult<Applied> {
     let scope = Scope::of(request, right)?;
     let mut report = Report::default();
+
     let secret = |name: &str| {
         request.secrets.get(name).cloned().ok_or_else(|| format!("the secret {name} is missing"))
     };
@@ -43,10 +44,12 @@ pub async fn apply(
     let task_files = block_in_place(|| parse(request, TASKS, &files::task, &mut report));
     let parse_handler = |_: &Path, text: &str| files::handler(text, secret);
     let handler_files = block_in_place(|| parse(request, HANDLERS, &parse_handler, &mut report));
+
     let mut task_plan = tasks::begin_apply(tasks, scope).await?;
     block_in_place(|| task_plan.plan(&template_files, &task_files, &mut report));
     let handler_plan = HandlerPlan::new(&tasks.runner, &handler_files, scope, &mut report).await?;
     let mut applied = report.finish()?;
+
     let changed = task_plan.changed_tasks();
     for task in &changed {
         let note = alerts_on::note_for_edit(tasks, task).await;
@@ -61,6 +64,7 @@ pub async fn apply(
         tasks: block_in_place(|| task_plan.affected_rules(&handler_plan.affected_topics())),
         handlers: handler_plan.public_handlers(),
     });
+
     if dry_run {
         drop(task_plan);
         // A dry run is audited, because its differences reveal the current definitions.
@@ -79,6 +83,7 @@ pub async fn apply(
         let notes = lacking_history::notes(tasks, &ids).await;
         applied.notes.extend(notes.iter().map(|(id, note)| format!("task {id}: {note}")));
     }
+
     applied.notes.extend(notes::for_folder(tasks, &changed).await);
     Ok(applied)
 }

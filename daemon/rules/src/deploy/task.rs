@@ -123,6 +123,7 @@ fn patched(
         TaskDefinition { modified: clock::now(), modified_by: right.author.clone(), ..old.clone() };
     new.succeed(old);
     Management::edited(&mut new.managed);
+
     let template = match &*request.template_id {
         _ if !request.defines() => "",
         "" if tasks.template(&old.template_id).is_some() => &old.template_id,
@@ -135,6 +136,7 @@ fn patched(
     if !template.is_empty() || !request.script.is_empty() {
         new.script = script_of(tasks, template, &request.script)?;
     }
+
     // Chronograf sends the script back as it was shown, even if only the databases change.
     let is_known = |known: &str| is_same_script(&request.script, known);
     if !(request.script.is_empty() || is_known(&new.script) || is_known(&old.script)) {
@@ -145,6 +147,7 @@ fn patched(
             old.id
         )));
     }
+
     // Old vars are kept even if the new script does not declare them: the old script may return.
     if !request.vars.is_empty() {
         // A template can gain a required var only after its tasks have values for it.
@@ -153,17 +156,22 @@ fn patched(
             _ => script::typed_vars(&new.script, &request.vars, &tasks.functions())?,
         };
     }
+
     let checked = tasks.check_script(&new)?;
     if right.is_full || new.script != old.script || new.vars != old.vars {
         checked.permit(&right)?;
         new.privileged = right.is_full;
     }
+
+    // Databases that the old script declared go with that script. Those that a request gave stay
+    // until others are given.
     let keeps_dbrps = request.dbrps.is_empty()
         && checked.dbrps.is_empty()
         && script::declared_dbrps(&old.script).is_empty();
     if !keeps_dbrps {
         new.dbrps = checked.dbrps_or(request.dbrps, "in implicitly and explicitly")?.into();
     }
+
     new.kind = checked.kind;
     new.status = request.status.unwrap_or(old.status);
     if old.status == TaskStatus::Disabled && new.status == TaskStatus::Enabled {

@@ -66,6 +66,7 @@ pub async fn patch(
         TaskTemplate { modified: clock::now(), ..tasks.template(id).ok_or_else(missing)? };
     let mut edits = Vec::new();
     let mut enabled = Vec::new();
+
     if !request.id.is_empty() && request.id != id {
         check_id("template", &request.id)?;
         if tasks.template(&request.id).is_some() {
@@ -75,8 +76,10 @@ pub async fn patch(
         }
         edits.push(Edit::DeleteTemplate(new.id));
         new.id = request.id;
+        // No folder has made a template with the new id, so none may prune it.
         new.set.clear();
     }
+
     if !request.script.is_empty() && request.script != new.script {
         let built = build(tasks, &new.id, &request.script, right)?;
         new = TaskTemplate {
@@ -89,6 +92,7 @@ pub async fn patch(
     }
     Management::edited(&mut new.managed);
     edits.push(Edit::PutTemplate(new.clone()));
+
     for (old, state) in tasks.tasks().into_iter().filter(|(task, _)| task.template_id == id) {
         let failed = |error| {
             let text = format!("error reloading associated task {}: {error}", old.id);
@@ -106,6 +110,7 @@ pub async fn patch(
         }
         edits.push(Edit::PutTask(task));
     }
+
     tasks.commit(edits).await?;
     for id in enabled {
         tasks.start_or_log(&id).await;

@@ -89,10 +89,14 @@ impl Tasks {
             }
         }
         tokio::task::block_in_place(|| self.store.write(&changes))?;
+
+        // The audit trail needs the previous versions, so it is written before they are replaced in
+        // memory.
         for (key, after) in unshared {
             let (_, before) = self.local(key);
             Actor::current().record_change(key, before.as_deref(), after.as_deref());
         }
+
         self.definitions.lock().replaced.extend(replaced);
         for edit in edits {
             match edit {

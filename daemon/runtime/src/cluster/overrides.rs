@@ -167,6 +167,8 @@ impl Overrides {
         let (stored, given) = rules::update(&old.stored, &self.base.settings, path, update)
             .map_err(|why| OverrideError::Request(format!("failed to apply update: {why}")))?;
         let new = Applied::of(&self.base, stored);
+
+        // An element that was already invalid must not block changes to the others.
         let is_new = |element: &String| {
             given.as_ref() == Some(element) || !old.invalid.contains_key(element)
         };
@@ -174,6 +176,7 @@ impl Overrides {
             let text = format!("failed to override configuration {element}: {why}");
             return Err(OverrideError::Request(text));
         }
+
         let text = |why: &dyn Display| format!("failed to update configuration {path}: {why}");
         let changes = difference(&old.stored, &new.stored);
         if rules::is_shared(path) {
@@ -189,6 +192,8 @@ impl Overrides {
             tracing::info!(service = "config", path, "configuration changed over the API");
             return Ok(());
         }
+
+        // The rest applies to this member only, and so goes to its own store.
         let followed = if self.has_effect() { &new.config } else { &self.base };
         let switch_influxdbs = prepare_influxdbs(&followed.influxdb)
             .map_err(|_| OverrideError::Request(text(&UNUSABLE)))?;
@@ -198,11 +203,13 @@ impl Overrides {
         });
         let write = || self.store.write(&changes.collect::<Result<Vec<_>, _>>()?);
         tokio::task::block_in_place(write).map_err(|e| OverrideError::Failed(text(&e)))?;
+
         for (path, after) in difference(&old.stored, &new.stored) {
             let key = SpecKey::Override { path: path.as_str().into() };
             let before = old.stored.get(path).map(to_text);
             Actor::current().record_change(&key, before.as_deref(), after.map(to_text).as_deref());
         }
+
         *self.applied.write().unwrap_or_else(PoisonError::into_inner) = new;
         tracing::info!(service = "config", path, "configuration changed over the API");
         switch_influxdbs.await;

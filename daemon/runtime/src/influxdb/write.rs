@@ -239,6 +239,7 @@ impl Writer {
         let Queues { queues, bytes } = &mut *state;
         let Some(queue) = queues.get_mut(database) else { return false };
         let Database { influxdb, name } = database;
+
         if let Err(failure) = &result
             && failure.is_transient()
         {
@@ -250,6 +251,9 @@ impl Writer {
                 );
             }
             queue.status.trouble = Some(why);
+
+            // The items return to the front in their order. Each counts as one error, however often
+            // it is retried.
             for mut item in items.into_iter().rev() {
                 if let Item::Lines { write, has_failed, .. } = &mut item
                     && !*has_failed
@@ -261,12 +265,14 @@ impl Writer {
             }
             return true;
         }
+
         if queue.status.trouble.take().is_some() {
             tracing::info!(
                 service = "influxdb", cluster = %influxdb, database = %name,
                 "writing points again"
             );
         }
+
         // InfluxDB does not say which points it dropped, so attribute them to the first tasks in
         // the request.
         let mut dropped = match &result {

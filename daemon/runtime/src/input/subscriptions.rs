@@ -390,12 +390,15 @@ impl SubscriptionSync {
             let guard = &self.config.subscription_guard;
             guard.check_address(&address).await.map_err(SyncError::Refused)?;
         }
+
         let (sources, present) = observe(&self.client).await?;
         if self.is_udp() {
             let ours: Vec<_> =
                 present.iter().filter(|subscription| subscription.name == desired.name).collect();
             self.sockets.follow(&ours);
         }
+
+        // A member that waits to join a cluster creates no subscriptions until it has.
         if identity.joining && !desired.disabled {
             return Ok(present
                 .into_iter()
@@ -403,13 +406,17 @@ impl SubscriptionSync {
                 .map(|subscription| subscription.source)
                 .collect());
         }
+
         let steps = plan(&desired, &sources, &present, |subscription| self.takes(subscription));
         let takes_over = steps.iter().any(|step| {
             matches!(step, SubscriptionChange::Drop { reason: DropReason::Duplicate, .. })
         });
+        // While this member was cut off, a new one may have taken its host name. What looks like a
+        // duplicate is then that member's subscription.
         if takes_over && self.member.look(may_be_replaced).await.unwrap_or(true) {
             return Err(SyncError::AddressTaken);
         }
+
         for step in steps {
             match &step {
                 SubscriptionChange::Create { source } => {
@@ -436,12 +443,15 @@ impl SubscriptionSync {
                 }
             }
         }
+
+        // Sockets and tokens are kept only for the subscriptions that InfluxDB really has now.
         let (_, mut present) = observe(&self.client).await?;
         present.retain(|subscription| subscription.name == desired.name);
         self.sockets.retain(&present.iter().map(|subscription| &subscription.source).collect());
         let used: BTreeSet<&str> = present.iter().filter_map(Subscription::token).collect();
         let tokens = &self.tokens;
         tokio::task::block_in_place(|| tokens.retain(&self.config.name, &used));
+
         if present.iter().any(|subscription| subscription.is_stale) {
             return Err(SyncError::Stale);
         }

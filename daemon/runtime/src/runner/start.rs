@@ -60,12 +60,15 @@ impl Runner {
         // A task is alone if no other member can have a state for it.
         let is_alone = (has_no_source && !self.ingest.write_log.read().contact.is_answered())
             || self.reads_statistics(definition);
+
         let spec = Arc::new(self.spec(definition, member)?);
         let id = spec.settings.task_id.clone();
         let mut task = start_task(&spec.plan, &spec.settings)?;
         if matches!(occasion, Occasion::AfterCrash) {
+            // The points of the history may have caused the crash, so they are not read again.
             task.take_history(None);
         }
+
         // A task that restarts keeps its key and its queue, and so the points that are waiting.
         let key = interrupted.as_ref().map_or_else(|| self.new_key(), |old| old.handle.key);
         let queue = interrupted.as_ref().map_or_else(Arc::default, |old| old.handle.queue.clone());
@@ -78,6 +81,7 @@ impl Runner {
             reloads: definition.reloads,
             agents: Mutex::default(),
         });
+
         let inline = inline_handlers(&task, definition);
         let inherited = block_in_place(|| self.inherit(definition, &spec, interrupted, replaced));
         let has_inherited = inherited.is_some();
@@ -85,6 +89,7 @@ impl Runner {
         // So writes wait until the task is connected.
         let held_writes = (!is_alone).then(|| self.ingest.hold_writes());
         let replica = self.replica(&spec, task, inherited, is_alone, &occasion);
+
         let has_state = has_inherited || is_alone;
         let phase = if has_state { Supplying::Running } else { occasion.into() };
         let supplier = self.supplier(handle.clone(), phase);
@@ -99,6 +104,7 @@ impl Runner {
         if has_state {
             running.agents = block_in_place(|| self.start_agents(&handle));
         }
+
         self.member.tell(Input::TaskStarted(TaskStarted { id, inline, version, progress }));
         worker.give(Job::Start(Box::new(running)));
         self.ingest.connect(

@@ -285,6 +285,7 @@ impl Loop {
                 self.runs += 1;
                 running.run = self.runs;
                 let key = running.key;
+                // A task that restarts gets the points that have waited since it stopped.
                 let held = self.held.remove(&running.key);
                 for points in held.into_iter().flat_map(|(inbox, _)| inbox) {
                     running.replica.handle_points(points);
@@ -294,15 +295,19 @@ impl Loop {
             }
             Job::Supply { key, start, supply, agents } => {
                 let Some(running) = self.tasks.get_mut(&key) else { return };
+                // A task keeps its key over a restart, so this may be meant for an earlier start.
                 if running.start != start || running.stopping.is_some() {
                     return;
                 }
                 if let Some(agents) = agents {
+                    // A new run makes the task ignore the responses to requests of its previous
+                    // state.
                     self.runs += 1;
                     running.run = self.runs;
                     running.agents = agents;
                     running.is_saved.set(false);
                 }
+
                 let now = clock::both();
                 let replica = &mut running.replica;
                 match *supply {
@@ -315,12 +320,15 @@ impl Loop {
                 self.run_slice(key);
             }
             Job::Serve { key, from, request, last, served } => {
+                // A copy includes only whole writes, so the task gets a moment to finish the
+                // current one.
                 let deadline = clock::elapsed() + FINISH_WRITE;
                 while self.run_slice(key)
                     && clock::elapsed() < deadline
                     && self.tasks.get(&key).is_some_and(|running| running.replica.is_within_write())
                 {
                 }
+
                 let Some(running) = self.tasks.get_mut(&key) else {
                     served(Err(StateReply::Absent));
                     return;
@@ -334,12 +342,14 @@ impl Loop {
                 );
                 served(offer.map(|offer| (offer, &**running)));
             }
+
             Job::Points(shares) => {
                 for (key, points) in shares {
                     if let Some(running) = self.tasks.get_mut(&key) {
                         running.replica.handle_points(points);
                         self.busy.insert(key);
                     } else if let Some((inbox, _)) = self.held.get_mut(&key) {
+                        // The task is between the stop and the start of a restart.
                         inbox.push_back(points);
                     }
                 }
@@ -350,6 +360,7 @@ impl Loop {
                     self.busy.insert(key);
                 }
             }
+
             Job::CompareLevels(levels) => self.compare_levels(&levels),
             Job::ForgetGroup { key, node, group } => {
                 if let Some(running) = self.tasks.get_mut(&key) {
@@ -368,6 +379,7 @@ impl Loop {
                 answer,
                 reservation: _reservation,
             } => {
+                // The token of an earlier run means nothing to the task's present state.
                 if let Some(running) = self.tasks.get_mut(&key).filter(|running| running.run == run)
                 {
                     running.replica.handle_answer(clock::instant(), token, answer);
@@ -382,6 +394,7 @@ impl Loop {
             }
             Job::Look { look, .. } => look(&self.tasks),
             Job::Load(answer) => drop(answer.send(self.load())),
+
             Job::Stop { key, how, done } => {
                 if let Some(running) = self.tasks.get_mut(&key) {
                     running.stopping = Some((how, done));
@@ -396,6 +409,7 @@ impl Loop {
                     release(&inbox, &queue);
                 }
             }
+
             Job::Check => self.busy.extend(self.tasks.keys()),
             Job::Wake => {}
             Job::End => self.ended = true,
@@ -449,6 +463,7 @@ impl Loop {
         if let freed @ 1.. = running.replica.take_freed() {
             running.queue.release(freed);
         }
+
         let mut raised = Vec::new();
         let mut written = Vec::new();
         while let Some(output) = running.replica.poll_output() {
@@ -483,12 +498,15 @@ impl Loop {
                 }
             }
         }
+
         if !raised.is_empty() {
             self.host.raise(running, raised);
         }
         for written in written {
             self.host.loopback(running, written);
         }
+
+        // Only a task that is starting, behind or catching up needs a supplier.
         if !running.replica.is_quiet() {
             running.supplier = None;
         }

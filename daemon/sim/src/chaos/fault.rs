@@ -211,6 +211,7 @@ impl ChaosRun<'_> {
                 self.throttle(n);
             }
             FaultKind::Pause => world.pause(n),
+
             FaultKind::Offline => {
                 world.network.offline.insert(n);
             }
@@ -235,6 +236,7 @@ impl ChaosRun<'_> {
             }
             FaultKind::Mtu => world.network.quality.mtu = SMALL_MTU,
             FaultKind::Latency => world.network.quality.latency = HIGH_LATENCY,
+
             FaultKind::SlowDisk => world.nodes[n].fsync = Duration::from_secs(1),
             FaultKind::FullDisk => {
                 world.nodes[n].disk.full = true;
@@ -245,6 +247,7 @@ impl ChaosRun<'_> {
             FaultKind::ClockFarBehind => {
                 world.set_skew(n, -rng.random_range(10 * MINUTE..60 * MINUTE));
             }
+
             FaultKind::LateData => {
                 world.nodes[n].inflow = Inflow::Late(random_below(rng, MAX_DATA_LAG));
             }
@@ -260,6 +263,7 @@ impl ChaosRun<'_> {
                 let now = world.now;
                 world.data_mut().fleet.outages[n % RACKS].get_or_insert(now);
             }
+
             FaultKind::Edit => {
                 let edit = world.next_version();
                 world.command(n, edit);

@@ -55,6 +55,8 @@ impl World {
                 else {
                     return;
                 };
+
+                // The headers of IPv4 and UDP take 28 bytes.
                 self.bytes += bytes.len() as u64 + 28;
                 self.note(&bytes);
                 for _ in 0..self.network.copies((n, to), bytes.len(), &mut self.rng) {
@@ -77,6 +79,7 @@ impl World {
                     self.schedule(delay, Happening::Input(caller, life, input));
                 }
             }
+
             Output::Call { id, to, header, request, deadline } => {
                 self.call(n, id, &to, &header, &request, deadline);
             }
@@ -99,7 +102,9 @@ impl World {
                 let (after, result) = self.dial(n, &address, deadline);
                 self.schedule(after, Happening::Input(n, life, Input::Probed { id, result }));
             }
+
             Output::Attempt { attempt, .. } => self.attempt(n, attempt),
+            // Ticket 0 is that of a rewrite of the journal.
             Output::Completed { ticket: Ticket(0), .. } => {
                 if let Some(records) = self.nodes[n].rewriting.take() {
                     self.nodes[n].disk.journal.drain(..records);
@@ -108,6 +113,7 @@ impl World {
             Output::Completed { ticket, result } => {
                 self.results.insert(ticket.0, result);
             }
+
             Output::NeedCluster => {
                 self.number += 1;
                 let input = Input::NextCluster(new_cluster(self.number));
@@ -123,6 +129,7 @@ impl World {
                 self.nodes[n].disk.flush();
                 self.end(n);
             }
+
             Output::PlacementChanged | Output::DefinitionChanged(SpecKey::Task { .. }) => {
                 self.later(n, super::tasks::PLACEMENT_DELAY, Job::Place { repeats: false });
             }
@@ -224,6 +231,7 @@ impl World {
             let input = Input::Answer { id, result: Err(error) };
             world.schedule(after, Happening::Input(n, life, input));
         };
+
         let Some((target, port)) = node_of(to).filter(|(target, _)| *target < self.nodes.len())
         else {
             failed(self, delay, CallError::Unreachable("no such host".into()));
@@ -242,6 +250,7 @@ impl World {
             failed(self, delay, CallError::NotRpc("HTTP 404".into()));
             return;
         }
+
         // A joining member already has the key from its invitation.
         let key = |n: usize| self.nodes[n].member.as_ref().map(Member::key);
         if !matches!(call, Call::Hello | Call::Join) && key(n) != key(target) {
@@ -249,6 +258,7 @@ impl World {
             self.schedule(2 * delay, Happening::Input(n, life, input));
             return;
         }
+
         self.links.insert((n, target));
         self.bytes += body.len() as u64;
         self.note(body);

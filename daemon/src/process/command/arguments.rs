@@ -40,6 +40,8 @@ pub fn parse(args: impl IntoIterator<Item = String>) -> Result<Command, Invalid>
             words.push(arg);
             continue;
         };
+
+        // As in Go, a flag may have one dash or two.
         let flag = flag.strip_prefix('-').unwrap_or(flag);
         let (name, value) = match flag.split_once('=') {
             Some((name, value)) => (name, Some(value.to_owned())),
@@ -48,6 +50,7 @@ pub fn parse(args: impl IntoIterator<Item = String>) -> Result<Command, Invalid>
         if matches!(name, "h" | "help") {
             return Ok(Command::Help);
         }
+
         let slot = match name {
             "config" => Slot::Path(&mut flags.config),
             "pidfile" => Slot::Path(&mut flags.pidfile),
@@ -68,6 +71,7 @@ pub fn parse(args: impl IntoIterator<Item = String>) -> Result<Command, Invalid>
             Slot::Text(slot) => *slot = Some(value),
         }
     }
+
     let mut words = words.into_iter();
     let command = match words.next().as_deref() {
         None | Some("run") => Command::Run { flags },
@@ -81,6 +85,7 @@ pub fn parse(args: impl IntoIterator<Item = String>) -> Result<Command, Invalid>
         },
         Some(other) => return Err(Invalid::Command(other.to_owned())),
     };
+
     match words.next() {
         None => Ok(command),
         Some(word) => Err(Invalid::Surplus(word)),

@@ -107,12 +107,14 @@ impl Base {
             credentials: Arc::new(credentials),
             rejections: Arc::new(Rejections::new("rpc")),
         };
+
         let ingest = Ingest::new(&config.default_retention_policy, write_log);
         let ingest = Arc::new(ingest.with_cache_bytes(memory::Share::Caches.bytes()));
         let influxdbs = Arc::<InfluxDbs>::default();
         tokio::spawn(outage::watch(Arc::downgrade(&influxdbs)));
         let influxdb_writer = Writer::new(influxdbs.clone(), Runtime::current());
         let cluster_writer = Arc::new(ClusterWriter::new(handle.clone(), influxdb_writer.clone()));
+
         let host = TaskHost::new(
             handle.clone(),
             member.topic_reader(),
@@ -125,6 +127,7 @@ impl Base {
         let task_host = Arc::new(host);
         let cores = std::thread::available_parallelism().map_or(1, usize::from);
         let workers = (0..cores.min(MAX_WORKERS)).map(|n| Worker::start(n, task_host.clone()));
+
         let base = Self {
             identity: SubscriberIdentity {
                 cluster: header.cluster,
@@ -145,6 +148,7 @@ impl Base {
             influxdb_writer,
             task_host,
         };
+
         let executor = base.executor(&member, gossip, notices);
         member_handle::start(member, mailbox, executor);
         Ok(base)
@@ -188,6 +192,7 @@ impl Base {
             server,
             align_windows: identity.in_cluster && config.cluster.align_windows,
         };
+
         let disabled = &config.disabled_handlers;
         let interval = config.snapshot_interval;
         let runs_programs = !disabled.contains("exec");
@@ -230,6 +235,7 @@ impl Base {
             sideloads: Arc::new(Sideloads::new(services.clone(), Runtime::current())),
             inhibitors: self.task_host.new_inhibitors(),
         };
+
         let workers = self.workers.clone();
         let ingest = self.ingest.clone();
         let member = self.member.clone();
@@ -253,12 +259,14 @@ impl Base {
         let Self { config, store, member, services, dialer, ingest, task_host, .. } = self;
         let recordings =
             Arc::new(Recordings::open(&config.replay.dir, store.clone(), tasks.clone())?);
+
         let auth = Arc::new(Auth::open(&config, &store)?);
         let admin_access = Arc::new(AdminAccess {
             token: store.identity().admin_token()?,
             token_file: config.data_dir.join("admin.token"),
             admin_keys: config.cluster.admin_keys.clone().into(),
         });
+
         let Caller { credentials, rejections: rpc_rejections } = dialer.caller.clone();
         let udp_inputs = UdpInputs::new(ingest.clone());
         let subscription_syncs = SubscriptionSyncs::new(
@@ -269,6 +277,7 @@ impl Base {
             auth.subscribers.clone(),
             udp_inputs.clone(),
         );
+
         let write_log = ingest.write_log.clone();
         let may_be_up = Arc::new(move |member| write_log.read().contact.may_be_up(member));
         let runner = tasks.runner.clone();

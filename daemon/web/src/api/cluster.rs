@@ -39,6 +39,7 @@ pub(super) async fn get(app: AppState, caller: Extension<permissions::Caller>) -
         )
     };
     let (view, topics, tasks, replication) = app.member.look(look).await?;
+
     let ago =
         |age: std::time::Duration| view.now.minus(Duration(age.as_nanos() as i64)).to_string();
     let members = view.members.iter().map(|member| {
@@ -68,6 +69,7 @@ pub(super) async fn get(app: AppState, caller: Extension<permissions::Caller>) -
         json!({"id": task.id, "runs": runs.collect::<Json>()})
     };
     let conflict = |conflict| conflict_json(conflict, caller.has(Needs::Api));
+
     Ok(ok(&json!({
         "state": view.state.to_string(),
         "cluster-id": view.cluster,

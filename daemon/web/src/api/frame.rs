@@ -45,8 +45,10 @@ pub(super) async fn frame<F: Future<Output = Response>>(
     let host = text_of(header::HOST).or(uri.authority().map(Authority::as_str)).unwrap_or("");
     let length = text_of(header::CONTENT_LENGTH).and_then(|length| length.parse::<u64>().ok());
     let largest = app.bodies.largest();
+
     let refuse =
         |error| if is_page(uri.path()) { error_page(error) } else { error_for(&uri, error) };
+    // A browser's preflight request has no login, and needs only the headers below.
     let mut response = if method == Method::OPTIONS && origin.is_some() {
         StatusCode::OK.into_response()
     } else if origin.as_ref().is_some_and(|origin| !app.origins.may(origin, &method, host, headers))
@@ -60,6 +62,7 @@ pub(super) async fn frame<F: Future<Output = Response>>(
     } else {
         without_rejection(next(request).await).await.unwrap_or_else(refuse)
     };
+
     let headers = response.headers_mut();
     headers.entry(header::CONTENT_TYPE).or_insert(JSON);
     headers.insert("x-kapacitor-version", HeaderValue::from_static(crate::API_VERSION));
@@ -70,6 +73,7 @@ pub(super) async fn frame<F: Future<Output = Response>>(
         headers.insert(header::ACCESS_CONTROL_ALLOW_METHODS, METHODS);
         headers.insert(header::ACCESS_CONTROL_ALLOW_HEADERS, HEADERS);
     }
+
     app.responses.add(response.status().as_u16());
     if app.config.http.log_enabled {
         access_log::write(

@@ -96,11 +96,15 @@ pub(super) async fn authorize<F: Future<Output = Response>>(
     let (head, body) = request.into_parts();
     let method = head.method.clone();
     let uri = head.uri.clone();
+
     // A backup contains the cluster key, which permits every change.
     let is_change = !method.is_safe() || needs == Needs::Admin;
     let (caller, failed) = log_in(app, &head, needs, is_change).await;
     let claimed =
         failed.as_ref().and_then(|_| Some(Credentials::of(&head.headers, &uri)?.name(&app.auth)));
+
+    // A failed login leaves the caller anonymous. That suffices if anonymous callers have the
+    // permission, unless logins are required.
     let denied = match failed {
         Some(_) if !caller.has(needs) || (app.auth.required && needs != Needs::Nothing) => failed,
         Some(Denied(reason, _)) => {
@@ -110,14 +114,17 @@ pub(super) async fn authorize<F: Future<Output = Response>>(
         }
         None => refuse(app, &caller, needs, &method, uri.path()),
     };
+
     let actor = Arc::new(actor(&caller, claimed.as_deref()));
     let record = |verb| actor.record(verb, &cut(&format!("{method} {}", uri.path())), None);
     if claimed.is_some() {
         record("log-in");
     }
+
     // Browsers first ask without a login, and writers repeat themselves.
     let is_write = matches!(needs, Needs::WritePoints | Needs::Subscription);
     let is_refusal_recorded = !caller.name().is_empty() || (is_change && !is_write);
+
     let response = match denied {
         Some(Denied(reason, error)) => {
             app.auth.refusals.add(reason);
@@ -127,6 +134,8 @@ pub(super) async fn authorize<F: Future<Output = Response>>(
         }
         None => actor.clone().run(next(caller, Request::from_parts(head, body))).await,
     };
+
+    // The status decides, because a route can also refuse a request itself: see `require`.
     let is_refused = matches!(response.status(), StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN);
     if is_refused && is_refusal_recorded {
         record("denied");

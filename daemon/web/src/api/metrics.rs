@@ -98,6 +98,7 @@ async fn tasks(out: &mut Families, app: &App) {
     let (executing, all) = app.tasks.counts();
     out.gauge("kapacitor_tasks", "Tasks that run on this member, and those that do not.")
         .by("executing", [(true, executing), (false, all - executing)]);
+
     let look = |RunningTask { replica, queue, account, .. }: &RunningTask| {
         let task = replica.task();
         TaskSample {
@@ -116,6 +117,7 @@ async fn tasks(out: &mut Families, app: &App) {
             task.nodes.iter().map(move |node| ([&node.name, id], value(node)))
         })
     };
+
     tokio::task::block_in_place(|| {
         out.counter("kapacitor_task_points_dropped_total", "Points dropped by a full task queue.")
             .by("task", tasks.iter().map(|(id, task)| (id, task.queue.dropped())));
@@ -127,6 +129,7 @@ async fn tasks(out: &mut Families, app: &App) {
             "Points dropped for their times, as repeats, or for lack of memory.",
         )
         .series(["reason", "task"], left_out);
+
         out.counter("kapacitor_task_cpu_seconds_total", "CPU time of the task.")
             .by("task", tasks.iter().map(|(id, task)| (id, task.cpu_seconds)));
         out.gauge("kapacitor_task_delay_seconds", "Age of the oldest write in the task's queue.")
@@ -139,6 +142,7 @@ async fn tasks(out: &mut Families, app: &App) {
             .by("task", app.tasks.sizes());
         out.gauge("kapacitor_task_memory_limit_bytes", "Memory that all tasks may take together.")
             .value(app.runner.memory_limit());
+
         out.gauge("kapacitor_task_warming_up", "1 until the task's windows have filled.")
             .by("task", tasks.iter().map(|(id, task)| (id, u8::from(task.is_warming_up))));
         out.gauge(
@@ -148,6 +152,7 @@ async fn tasks(out: &mut Families, app: &App) {
         .value(tasks.values().filter(|task| task.is_behind).count());
         out.counter("kapacitor_task_copies_total", "States of tasks copied from other members.")
             .value(app.runner.state_copies());
+
         out.counter("kapacitor_node_collected_total", "Messages that a node received.")
             .series(["node", "task"], nodes(|node| node.collected));
         out.counter("kapacitor_node_errors_total", "Errors of a node.")
@@ -205,6 +210,7 @@ async fn alerts(out: &mut Families, app: &App, counters: &Counters) -> ApiResult
         .value(done);
     out.gauge("kapacitor_alert_states", "Event ids whose last state is known.").value(states);
     out.gauge("kapacitor_alert_handlers", "Topic handlers of the cluster.").value(handlers);
+
     let look = |member: &Member| {
         let active = || member.silences().filter(|silence| silence.is_active(clock::now()));
         let of_all = active().filter(|silence| selects_all(member, &silence.selector)).count();
@@ -213,6 +219,7 @@ async fn alerts(out: &mut Families, app: &App, counters: &Counters) -> ApiResult
     let silences = app.member.look(look).await?;
     out.gauge("kapacitor_silences", "Active silences that match all alerts, or only some.")
         .by("alerts", silences);
+
     let Counters { events, dedup, .. } = counters;
     out.counter("kapacitor_alert_events_raised_total", "Events from tasks, publish and aggregate.")
         .value(events.raised);
@@ -238,6 +245,7 @@ async fn alerts(out: &mut Families, app: &App, counters: &Counters) -> ApiResult
         "Events stopped by a loop or the hop limit.",
     )
     .value(events.too_many_hops);
+
     let decisions = [
         ("warming-up", events.warming_up),
         ("withdrawn", events.withdrawn),

@@ -92,6 +92,7 @@ pub(super) fn is_page(path: &str) -> bool {
 fn v1() -> impl Iterator<Item = Route> {
     let check = doctor::get.layer(Extension(Arc::<Checks>::default()));
     let restore = storage::restore.layer(Extension(storage::RestoreLock::default()));
+
     let own = vec![
         route("GET /ping", Any, server::ping),
         route("GET /openapi.yaml", Any, server::openapi),
@@ -140,6 +141,7 @@ fn v1() -> impl Iterator<Item = Route> {
         route("GET /logs", Api, logs::follow),
         route("POST /sideload/reload", Api, server::sideload),
     ];
+
     let parts = [
         missing_id("/users/", "username"),
         tasks::routes(),

@@ -152,6 +152,7 @@ fn heading(app: &App, story: &Story, offers_explain: bool, token: &Markup) -> Ma
     let configured = || app.config.http.alert_link.as_ref().map(|link| link.render(alert));
     let link = annotations.link("dashboard").map(Ok).or_else(configured);
     let latest = story.others.last().filter(|other| other.start > story.incident.start);
+
     html! {
         div #heading .heading {
             div { p { (state(story)) } h1 { (headline(alert)) } }
@@ -276,6 +277,7 @@ fn about(story: &Story, shows_fields: bool) -> Markup {
     let with_tag = |name: &str, value: &str| {
         address("alerts", [("tag", &*exact_tag(name, value).to_string())])
     };
+
     html! {
         dl {
             @if alert.message.chars().nth(LINE).is_some() { dt { "Message" } dd .text { (cut(&alert.message, PARAGRAPH)) } }

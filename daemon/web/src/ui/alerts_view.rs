@@ -72,10 +72,12 @@ fn render(
         if filter.selector.is_empty() { all.clone() } else { snapshot.listed(selection) };
     matching.retain(|listed| filter.finds(listed));
     let shown: Vec<_> = matching.iter().copied().filter(|listed| filter.shows(listed)).collect();
+
     let tags = TagCounts::of(&shown);
     let best = Grouping::best(&shown, &tags);
     let groups = best.apply_unless_chosen(&filter.group, &shown);
     let from = first_row(params, groups.len());
+
     let idle = idle.filter(|_| firing.is_empty());
     let title = headline(&firing, problems.len(), idle);
     let tone = match firing.first() {
@@ -84,6 +86,7 @@ fn render(
         None if idle.is_some() => "info",
         None => "ok",
     };
+
     let content = html! {
         div #headline .(tone) role="status" {
             h1 { (title) }

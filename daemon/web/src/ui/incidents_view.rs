@@ -98,6 +98,7 @@ pub(super) async fn show(app: AppState, params: Params) -> PageResult {
     let since = time_parameter(range, now)?.unwrap_or(now);
     let until = time_parameter(params.get("until"), now)?;
     let selector = parse_selector(&params)?;
+
     let query = IncidentQuery {
         scope: IncidentScope::Selected(selector.at_any_level()),
         // An incident that has ended in the range may have begun before it.
@@ -130,6 +131,7 @@ pub(super) async fn show(app: AppState, params: Params) -> PageResult {
         _ => incident_row(row[0], now),
     };
     let from = first_row(&params, rows.len());
+
     let content = html! {
         div { h1 { "Incidents" } p #summary .meta { (summary(&listed, since, until)) } }
         nav .chips aria-label="Time ranges" {
@@ -187,6 +189,7 @@ pub(super) async fn show_message(
             format!("{} of {} still firing", number(firing as u64), count(all, "alert"))
         }
     };
+
     let from = first_row(&params, listed.len());
     let content = html! {
         div { h1 { (title) } p .meta { "Message of " (moment(at)) " · " (cut(id, LINE)) } }

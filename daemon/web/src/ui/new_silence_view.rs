@@ -181,6 +181,7 @@ fn confirmation(
         parameters.iter().map(|(name, value)| ((*name).to_owned(), value.clone())).collect(),
     );
     let names_alerts = selector.matchers.iter().any(|matcher| *matcher.field() == Field::Alert);
+
     html! {
         (incomplete_notice(snapshot))
         @if selector.matches_all() {

@@ -52,6 +52,7 @@ pub(super) fn group_row(group: &ListedGroup<'_>, filter: &AlertFilter, now: Time
     let silence =
         preview_address(&narrowing::silence_of_group(&filter.selector_with_search(), group));
     let label = title_text(*key);
+
     html! {
         li .row .group id=(group_id(group)) {
             @if first.is_active() { (group_box(group, &label)) }

@@ -84,6 +84,7 @@ async fn render(
     let inspection =
         inspect_task(&app, InspectionRequest { task: id.to_owned(), alert: None, memory: true })
             .await;
+
     let (plan, script) = tokio::task::block_in_place(|| {
         let script = tick::format(&task.script).unwrap_or_else(|_| task.script.clone());
         (inspect::overview::plan_with_vars(&app.tasks, &task), script)
@@ -93,11 +94,13 @@ async fn render(
         Err(_) => (Vec::new(), &task.vars),
     };
     let nodes = if inspection.nodes.is_empty() { &planned } else { &inspection.nodes };
+
     let error = inspection.error.clone().or_else(|| plan.as_ref().err().map(ToString::to_string));
     let latest = latest_error(nodes);
     // The card with the last error says the same more precisely.
     let error =
         error.filter(|error| latest.is_none_or(|(_, last, _)| !error.contains(&last.to_string())));
+
     let alerts = AlertFilter::of_task(id);
     let pending = inspect::alerts::read(&app.tasks, &[id.to_owned()], &alerts.selector).await;
     let shows_script = caller.has(Needs::Api);
@@ -110,6 +113,7 @@ async fn render(
         }
         _ => None,
     };
+
     let encoded_id: String = form_urlencoded::byte_serialize(id.as_bytes()).collect();
     let content = html! {
         div .heading {

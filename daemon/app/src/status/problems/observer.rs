@@ -163,6 +163,7 @@ impl MemberFacts {
             let names: Vec<Str> = lacking.map(|(_, name)| name.clone()).collect();
             (!names.is_empty()).then(|| (task.clone(), names))
         });
+
         let now = clock::now();
         let elapsed = clock::elapsed();
         let mut failing_handlers = BTreeMap::new();
@@ -189,11 +190,13 @@ impl MemberFacts {
                 delivered.insert(subject(), at);
             }
         }
+
         let mut unrouted = BTreeMap::new();
         for (topic, id) in member.unrouted_alerts() {
             let (_, count) = unrouted.entry(topic.clone()).or_insert_with(|| (id.clone(), 0));
             *count += 1;
         }
+
         Self {
             unrouted,
             shared_ids: member.shared_ids(),
@@ -294,6 +297,7 @@ impl Observer {
         let reconnected = reconnected.map(|at| at.since(replica::Instant::START));
         let facts = move |member: &Member| MemberFacts::of(member, &failing, &audit, reconnected);
         let mut member = self.app.member.look(facts).await?;
+
         let now = clock::now();
         let TaskFacts {
             has_data,
@@ -307,6 +311,7 @@ impl Observer {
         } = self.tasks(now).await;
         let losses = self.losses(member.overflowed, dropped, now);
         let cpu = self.cpu.check(&self.app.runner.workers).await;
+
         let up = member.members.iter().filter(|member| member.status.is_active());
         let up = up.map(|member| (member.id, member.addresses.api.clone())).collect();
         let all: Vec<_> = member.members.iter().map(|member| member.id).collect();
@@ -317,6 +322,7 @@ impl Observer {
             list.delivered = std::mem::take(&mut member.delivered);
             member.failing_handlers.retain(|name, failure| list.still_fails(name, failure.at, now));
         }
+
         let app = &*self.app;
         let audit = &*self.audit;
         let (skews, zones) = {
@@ -338,6 +344,7 @@ impl Observer {
             cpu,
             audit,
         };
+
         let is_first = seen.member.is_first;
         let found: Vec<_> = KINDS.iter().map(|kind| (kind.find)(&seen)).collect();
         let found = found.into_iter().enumerate();
@@ -347,6 +354,8 @@ impl Observer {
         let stopped = app.tasks.stopped().into_iter().map(|(id, _)| id.into());
         self.problems.lock().set_halted(stopped.chain(quiet));
         app.tasks.set_problems(self.problems.of_tasks());
+
+        // All members find problems, but only the first one for their topic raises the alerts.
         if !is_first {
             self.alerts = ProblemAlerts::default();
             return Ok(());
@@ -375,18 +384,22 @@ impl Observer {
             (running.task().has_had_data(), running.replica.is_quiet(), symptoms)
         };
         let seen = tasks.look_at(&tasks.running(), look).await;
+
+        // A query that fails during an outage of InfluxDB says nothing about its task.
         let is_tasks_fault = |failure: &engine::Failure| {
             let is_certain = failure.messages >= CERTAIN_FAILURES
                 || now.since(failure.at).to_std() >= AUDIT_INTERVAL;
             let is_query = failure.node.starts_with("query");
             is_certain && !(is_query && tasks.influxdbs().outage(failure.at).is_some())
         };
+
         let mut facts = TaskFacts::default();
         for (id, (has_data, is_quiet, symptoms)) in seen {
             facts.has_data |= has_data;
             if is_quiet {
                 facts.quiet.push(id.clone());
             }
+
             let Some(symptoms) = symptoms else { continue };
             let TaskSymptoms { failure, cause, dropped, mistimed, gap, ready } = *symptoms;
             if let Some(until) = ready {
@@ -465,6 +478,7 @@ impl Observer {
             (members, missing_tasks, specs)
         };
         let (members, missing_tasks, specs) = app.member.look(facts).await?;
+
         let tasks = app.tasks.select(|_, state| state.executing);
         let databases = tasks.iter().flat_map(|task| &task.dbrps).map(|dbrp| &*dbrp.db).collect();
         let inventory = app.influxdbs.inventory(&databases).await;
@@ -473,6 +487,7 @@ impl Observer {
                 inspect::findings::examine(&app.tasks, task, inventory.as_ref()).into_iter();
             findings.map(|finding| (Str::from(&*task.id), finding))
         });
+
         let sections = app.services.sections();
         let handler = |text: Str| {
             let spec: HandlerSpec = serde_json::from_str(&text).ok()?;
@@ -480,6 +495,7 @@ impl Observer {
             let finding = missing_section(&sections, &action)?;
             Some((format!("handler {} of topic {}", spec.id, spec.topic), finding))
         };
+
         let mut totals = BTreeMap::<Str, u64>::new();
         for ((database, policy, _), points) in app.ingest.received() {
             if app.ingest.is_wanted(&database, &policy) {
@@ -487,11 +503,13 @@ impl Observer {
             }
         }
         let silent = self.traffic.stopped(clock::now(), totals);
+
         let new_tasks = tasks.iter().filter(|task| task.last_enabled >= Some(self.started));
         let dbrps = new_tasks.flat_map(|task| &task.dbrps);
         let newly_read = dbrps.map(|dbrp| (Str::from(&*dbrp.db), Str::from(&*dbrp.rp))).collect();
         let two_sources =
             if members.len() < 2 { Vec::new() } else { app.tasks.loaded_and_shared().await };
+
         Ok(tokio::task::block_in_place(|| Audit {
             two_sources,
             tasks: findings.collect(),

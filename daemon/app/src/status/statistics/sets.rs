@@ -27,6 +27,7 @@ pub async fn collect(app: &App) -> Result<Statistics, Gone> {
         )
     };
     let (cluster, counters, topics) = app.member.look(look).await?;
+
     let mut sets = Vec::new();
     let mut add = |name: &str, mut tags: Json, values: Json| {
         tags["cluster_id"] = json!(cluster);
@@ -34,6 +35,7 @@ pub async fn collect(app: &App) -> Result<Statistics, Gone> {
         tags["host"] = json!(app.config.hostname);
         sets.push(Json::from_iter([("name", name.into()), ("tags", tags), ("values", values)]));
     };
+
     for ((database, policy, measurement), received) in app.ingest.received() {
         let tags = json!({
             "task_master": "main", "database": database, "retention_policy": policy,
@@ -50,6 +52,7 @@ pub async fn collect(app: &App) -> Result<Statistics, Gone> {
         });
         add("udp", json!({"bind": address.to_string()}), values);
     }
+
     let runner = &app.runner;
     let running =
         runner.look_at(&runner.running(), |running| running.task().stats(clock::now())).await;
@@ -71,6 +74,7 @@ pub async fn collect(app: &App) -> Result<Statistics, Gone> {
             }
         }
     });
+
     for topic in topics {
         add("topics", json!({"id": topic.id}), json!({"collected": topic.collected}));
     }

@@ -50,6 +50,7 @@ impl Import {
             skipped.push(format!("{name} is missing here: add it to kapacitor.conf"));
             return Ok(());
         }
+
         let mut options = Map::new();
         for (option, value) in old.options.iter().filter(|(_, value)| !is_empty(value)) {
             let is_secret = old.redacted.iter().flatten().any(|secret| secret == option)
@@ -74,6 +75,7 @@ impl Import {
                 }
             }
         }
+
         let count = options.len();
         let names = options.keys().cloned().collect::<Vec<_>>().join(", ");
         let result = match here {
@@ -87,6 +89,7 @@ impl Import {
             Some(_) => self.new.set_options(old.path(), options.into()).await,
             None => self.new.add_element(section, options.into()).await,
         };
+
         let is_imported = self.report.record(&name, result)?;
         if is_imported {
             self.report.count("configuration option", count);

@@ -89,6 +89,7 @@ impl Services {
         if let Err(why) = self.check_network(&request, section, guard).await {
             return Ok(retryable(why));
         }
+
         Ok(match request {
             HandlerRequest::Http(request) => {
                 http::attempt(&self.client(&request, section).await?, request, secrets).await

@@ -138,6 +138,7 @@ impl BatchAssembler {
                 points.push(BatchPoint { fields, tags, time: Time(point.time) });
                 Ok(None)
             }
+
             (Answer::Point(mut point), None) => {
                 let fields = fields(&mut point);
                 let mut dimensions: Vec<Str> =
@@ -161,6 +162,7 @@ impl BatchAssembler {
                 };
                 Ok(Some(Data::Point(Arc::new(point), group)))
             }
+
             (Answer::End(end), batch @ Some(_)) => {
                 let (begin, points) = batch.take().unwrap_or_default();
                 let name = Str::from(end.name);
@@ -172,6 +174,7 @@ impl BatchAssembler {
                 let points = points.into();
                 Ok(Some(Data::Batch(Batch { name, group, tmax, points })))
             }
+
             (Answer::Begin(_), Some(_)) => Err("it began a batch within a batch".to_owned()),
             _ => Err("it sent an unexpected message".to_owned()),
         }

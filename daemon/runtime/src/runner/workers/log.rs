@@ -42,6 +42,7 @@ pub fn log_entry(
             tracing::$level!(service = "kapacitor", task_master = master, task, node, $($fields)+)
         };
     }
+
     match entry {
         LogEntry::Text(text) => line!("{text}"),
         LogEntry::Error(error) => line!("{error}"),
@@ -64,6 +65,7 @@ pub fn log_entry(
                 let tags = batch.group.tags();
                 line!(prefix, name, group, json.tag = %tags_json(tags), time = %batch.tmax, "{message}");
             };
+
             edge("begin batch");
             for point in batch.points.iter() {
                 line!(

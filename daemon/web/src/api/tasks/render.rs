@@ -66,12 +66,14 @@ async fn render(
             inspect::live::fields(tasks, ids, WantedFields { stats, dot, labels, memory, usage })
                 .await;
     }
+
     let names = ids.to_vec();
     let look = move |member: &Member| {
         let is_alone = member.state() == ClusterState::Uninitialized;
         names.iter().map(|id| (!is_alone).then(|| member.addresses_running(id))).collect()
     };
     let members: Vec<_> = tasks.runner.member.look(look).await.unwrap_or_default();
+
     let render_one = |(id, members): (&String, Option<BTreeSet<Str>>)| {
         let mut live = live.remove(&**id).unwrap_or_default();
         let index = std::mem::take(&mut live.index);
@@ -79,6 +81,7 @@ async fn render(
         let usage = live.usage;
         let event_time = live.event_time.take();
         let arrivals = std::mem::take(&mut live.arrivals);
+
         let mut task = task_json(tasks, id, live, options, fields)?;
         if with_index && !index.is_empty() {
             task["index"] = json!(index);
@@ -95,6 +98,8 @@ async fn render(
         if let Some(event_time) = event_time {
             task["event-time"] = json!(event_time);
         }
+
+        // A task that this member leaves to others is executing if any of them runs it.
         if tasks.is_elsewhere(id) {
             task["executing"] = members.as_ref().is_some_and(|members| !members.is_empty()).into();
         }
@@ -109,6 +114,8 @@ async fn render(
         }
         Some(task)
     };
+
+    // `members` is empty if the member is shutting down, and the tasks are still listed then.
     let members = members.into_iter().chain(std::iter::repeat(None));
     tokio::task::block_in_place(|| ids.iter().zip(members).filter_map(render_one).collect())
 }
