@@ -126,6 +126,8 @@ fn an_incident_is_sent_late(end: fn(&mut Member)) {
     let began = now();
     site.pump(&[2, 0]);
     site.sends(&[("stream a", "WARNING OK"), ("batch a", "WARNING OK")]);
+    // A member that is killed before it has stored a delivery repeats it. This waits for the disk.
+    site.member.events("pages").expect("served");
 
     end(&mut site.member);
     site.influxd.write("telegraf", &format!("pump,host=late v=3 {}000000000", began - 30));
