@@ -102,7 +102,7 @@ async fn answer(
     request: axum::extract::Request,
 ) -> Response {
     let path = request.uri().path();
-    let Some(call) = Call::of_path(path) else {
+    let Some(call) = Call::from_path(path) else {
         // An HTTP error would tell a member of a later release that this one is down.
         return respond(&Err(WireError::UnknownPath(path.to_owned()).into()));
     };

@@ -89,14 +89,14 @@ struct State {
 #[tracing::instrument(skip_all, fields(namespace = cached.namespace(), cluster = cached.name_any()))]
 async fn reconcile(cached: Arc<KapacitorCluster>, state: Arc<State>) -> Result<Action, Outcome> {
     let start = Instant::now();
-    let names = Names::of(&cached);
+    let names = Names::from_resource(&cached);
     let result = async {
         // The cache can lag behind, and removing a member cannot be undone.
         let live = state.context.api(&names.namespace).get_opt(&names.cluster).await;
         let Some(cluster) = live.map_err(failed_to("read the resource"))? else { return Ok(None) };
         let context = &*state.context;
-        let memory = state.memories.of(&cluster, context);
-        let names = Names::of(&cluster);
+        let memory = state.memories.for_cluster(&cluster, context);
+        let names = Names::from_resource(&cluster);
         Box::pin(Reconciler { context, memory, cluster, names }.run()).await
     };
     let result = result.await.unwrap_or_else(Some);
@@ -133,7 +133,7 @@ impl Reconciler<'_> {
         }
 
         let snapshot = Snapshot::read(self.context, &self.cluster).await?;
-        let mut subscriptions = Subscriptions::of(&self.cluster, &snapshot);
+        let mut subscriptions = Subscriptions::new(&self.cluster, &snapshot);
         let outcome = if is_deleted {
             self.stop_pods(&snapshot).await
         } else if is_paused {
@@ -164,8 +164,9 @@ impl Reconciler<'_> {
         reached: &mut Reached,
     ) -> Result<Outcome, Outcome> {
         let options = &self.context.options;
-        let desired = Desired::of(&self.cluster, &options.image, options.allow_unsafe_pods)
-            .map_err(|invalid| Reason::InvalidSpec.because(invalid.to_string()))?;
+        let desired =
+            Desired::from_resource(&self.cluster, &options.image, options.allow_unsafe_pods)
+                .map_err(|invalid| Reason::InvalidSpec.because(invalid.to_string()))?;
         let is_on_openshift =
             self.context.is_openshift().await.map_err(failed_to("list the API groups"))?;
         let desired = Desired { is_on_openshift, ..desired };
@@ -178,7 +179,7 @@ impl Reconciler<'_> {
         self.reconcile_claims(snapshot).await?;
         // The PodMonitor comes last, since members work without it.
         self.apply_optional(objects.pod_monitor, "Prometheus Operator", "podMonitors").await?;
-        if let Some(mistake) = Selection::of(&self.cluster, options).mistake {
+        if let Some(mistake) = Selection::from_cluster(&self.cluster, options).mistake {
             return Err(Reason::InvalidSpec.because(mistake));
         }
         influxdbs::check(&self.cluster, snapshot, reached).await?;

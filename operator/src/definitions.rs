@@ -127,7 +127,7 @@ async fn supervise(shared: &Arc<Shared>) {
         loops.retain(|_, running| !running.is_finished());
         for cluster in shared.clusters.all() {
             let start = |key: &ObjectKey| tokio::spawn(sync::run(shared.clone(), key.clone()));
-            loops.entry(ObjectKey::of(&*cluster)).or_insert_with_key(start);
+            loops.entry(ObjectKey::from_object(&*cluster)).or_insert_with_key(start);
         }
         let _ = changed.changed().await;
     }

@@ -28,7 +28,7 @@ const RESPONSE_MEMORY: usize = 64 << 20;
 
 /// Reads the key with which the operator signs its requests to a cluster.
 pub async fn admin_key(context: &Context, cluster: &KapacitorCluster) -> Result<AdminKey, Outcome> {
-    let names = Names::of(cluster);
+    let names = Names::from_resource(cluster);
     let given = cluster.spec.http.admin_key_secret_ref.as_ref();
     let name = given.map_or_else(|| names.admin_key(), |secret| secret.name.clone());
     let pem = secret::read_key(context, &names.namespace, &name, PRIVATE).await?;
@@ -47,7 +47,7 @@ pub struct MemberApi {
 
 impl MemberApi {
     /// The API of the member in `pod`. Without `key`, only requests that need no login succeed.
-    pub async fn of(
+    pub async fn for_pod(
         context: &Context,
         names: &Names,
         pod: &Pod,

@@ -62,7 +62,7 @@ pub struct Names {
 }
 
 impl Names {
-    pub fn of(resource: &KapacitorCluster) -> Self {
+    pub fn from_resource(resource: &KapacitorCluster) -> Self {
         Self {
             cluster: resource.name_any(),
             namespace: resource.namespace().unwrap_or_default(),

@@ -76,7 +76,7 @@ pub struct Outcome {
 
 impl Outcome {
     /// Describes a failed request to Kubernetes; `action` completes "failed to".
-    pub fn of_error(action: &str, error: &kube::Error) -> Self {
+    pub fn from_error(action: &str, error: &kube::Error) -> Self {
         let kube::Error::Api(status) = error else {
             return Reason::ReconcileFailed.because(format!("failed to {action}: {error}"));
         };
@@ -92,5 +92,5 @@ impl Outcome {
 
 /// Turns the error of a request to Kubernetes into an [`Outcome`], for `map_err`.
 pub fn failed_to(action: impl AsRef<str>) -> impl FnOnce(kube::Error) -> Outcome {
-    move |error| Outcome::of_error(action.as_ref(), &error)
+    move |error| Outcome::from_error(action.as_ref(), &error)
 }

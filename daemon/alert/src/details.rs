@@ -26,12 +26,12 @@ pub enum Details {
 }
 
 impl Details {
-    pub fn of_text(text: Str) -> Self {
+    pub fn from_html(text: Str) -> Self {
         Self::Text(text)
     }
 
     /// Details from plain text, which is escaped for HTML.
-    pub fn of_plain(text: &str) -> Self {
+    pub fn from_plain_text(text: &str) -> Self {
         Self::Text(escaped(&escape_html(text)).into())
     }
 

@@ -167,7 +167,7 @@ impl Event {
     }
 
     /// The event that a state came from, without the fields of its point.
-    pub fn of_state(topic: Str, id: Str, position: Position, state: EventState) -> Self {
+    pub fn from_state(topic: Str, id: Str, position: Position, state: EventState) -> Self {
         let EventState {
             time,
             level,
@@ -210,7 +210,7 @@ impl Event {
             condition_values,
         };
 
-        let details = Details::of_text(details);
+        let details = Details::from_html(details);
         let body = Body {
             id,
             message,
@@ -279,7 +279,7 @@ impl Body {
     /// Marks an OK event that no data has caused. Its texts become `ID has ended: WHY`.
     pub fn ended(self, why: &str) -> Self {
         let message = format!("{} has ended: {why}", self.id);
-        let details = Details::of_plain(&message);
+        let details = Details::from_plain_text(&message);
         Self { message: message.into(), details, why_ended: Some(why.into()), ..self }
     }
 
@@ -348,7 +348,7 @@ impl Body {
             Series::Rows(rows) => Arc::clone(rows),
             Series::Point => {
                 let data = &self.data;
-                Arc::new([SeriesRow::of_parts(&data.name, &data.tags, &data.fields, self.time)])
+                Arc::new([SeriesRow::from_parts(&data.name, &data.tags, &data.fields, self.time)])
             }
         }
     }

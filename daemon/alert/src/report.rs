@@ -45,7 +45,7 @@ pub struct ReportedAlert {
 }
 
 impl GroupKey {
-    pub fn of(topic: &str, handler: &str, group: &str) -> Self {
+    pub fn new(topic: &str, handler: &str, group: &str) -> Self {
         let mut hasher = Xxh3::new();
         for text in [topic, handler, group] {
             hasher.update(&(text.len() as u32).to_le_bytes());
@@ -61,7 +61,7 @@ impl Report {
     pub const MAX_AGE: Duration = Duration::from_secs(24 * 3600);
 
     pub fn group_key(&self) -> GroupKey {
-        GroupKey::of(&self.topic, &self.handler, &self.group)
+        GroupKey::new(&self.topic, &self.handler, &self.group)
     }
 
     pub fn handler_name(&self) -> HandlerName {

@@ -24,7 +24,7 @@ impl RowTemplate {
             return Ok(Self::Plain(text.to_owned()));
         }
         let template = Template::parse(name, text, Mode::TextWithJson)?.in_zone(zone.clone());
-        let row = SeriesRow::of_parts(&"test".into(), &Tags::empty(), &Fields::empty(), Time(0));
+        let row = SeriesRow::from_parts(&"test".into(), &Tags::empty(), &Fields::empty(), Time(0));
         template.check(&RowObject(row))?;
         Ok(Self::Parsed(template))
     }

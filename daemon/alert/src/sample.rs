@@ -21,7 +21,7 @@ impl Event {
 
 impl Body {
     /// An event that no task raised. `name` is used as its measurement and task.
-    pub fn of_rows(id: &str, name: &str, time: Time, rows: Vec<SeriesRow>) -> Self {
+    pub fn from_rows(id: &str, name: &str, time: Time, rows: Vec<SeriesRow>) -> Self {
         let body = Self::sample(id, time);
         let series = Series::Rows(rows.into());
         Self { data: Data { name: name.into(), task: name.into(), series, ..body.data }, ..body }
@@ -32,7 +32,7 @@ impl Body {
         Self {
             id: id.into(),
             message: format!("{id} is CRITICAL").into(),
-            details: Details::of_text("".into()),
+            details: Details::from_html("".into()),
             time,
             duration: Duration(0),
             level: Level::Critical,
@@ -51,7 +51,7 @@ impl Body {
                 series: Series::Point,
             },
             quiet: false,
-            source: Source::of_node(None, "t", "alert2"),
+            source: Source::for_node(None, "t", "alert2"),
             position: Position::at(time),
             reading: None,
             why_ended: None,
@@ -64,7 +64,7 @@ pub fn body() -> Body {
     Body {
         id: "kiln:bay=a".into(),
         message: "kiln:bay=a is CRITICAL".into(),
-        details: Details::of_text("d &lt;CRITICAL>".into()),
+        details: Details::from_html("d &lt;CRITICAL>".into()),
         time: Time(1_000_000_000),
         duration: Duration(0),
         level: Level::Critical,
@@ -83,7 +83,7 @@ pub fn body() -> Body {
             series: Series::Point,
         },
         quiet: false,
-        source: Source::of_node(None, "al", "alert2"),
+        source: Source::for_node(None, "al", "alert2"),
         position: Position::default(),
         reading: None,
         why_ended: None,

@@ -42,11 +42,11 @@ pub struct RowValues {
 
 impl SeriesRow {
     /// The row of a stream point, with all its tags and fields.
-    pub fn of_point(point: &Point) -> Self {
-        Self::of_parts(&point.name, &point.tags, &point.fields, point.time)
+    pub fn from_point(point: &Point) -> Self {
+        Self::from_parts(&point.name, &point.tags, &point.fields, point.time)
     }
 
-    pub fn of_parts(name: &Str, tags: &Tags, fields: &Fields, time: Time) -> Self {
+    pub fn from_parts(name: &Str, tags: &Tags, fields: &Fields, time: Time) -> Self {
         Self {
             name: name.clone(),
             tags: tags.clone(),
@@ -60,7 +60,7 @@ impl SeriesRow {
 
     /// The row of a batch. The columns are the fields and non-group tags of its *first* point.
     /// Later points have null for missing columns, and lose additional ones.
-    pub fn of_batch(batch: &Batch) -> Self {
+    pub fn from_batch(batch: &Batch) -> Self {
         let tags = batch.group.tags();
         let Some(first) = batch.points.first() else {
             let name = batch.name.clone();
@@ -147,13 +147,13 @@ impl SeriesRow {
 
 impl json::Document for Point {
     fn write_json(&self, out: &mut String) {
-        SeriesRow::of_point(self).write_json(out);
+        SeriesRow::from_point(self).write_json(out);
     }
 }
 
 impl json::Document for Batch {
     fn write_json(&self, out: &mut String) {
-        SeriesRow::of_batch(self).write_json(out);
+        SeriesRow::from_batch(self).write_json(out);
     }
 }
 
@@ -193,7 +193,7 @@ mod tests {
     fn a_batch_has_the_columns_of_its_first_point() {
         let all = tags(&[("bay", "a"), ("line", "1")]);
         let dimensions = Dimensions { by_name: false, tags: vec!["bay".into()] };
-        let group = Group::of(&dimensions, &"kiln".into(), &all);
+        let group = Group::new(&dimensions, &"kiln".into(), &all);
         let point = |list: &[(&str, Value)], at| BatchPoint {
             fields: fields(list),
             tags: if at == 1 { all.clone() } else { tags(&[("bay", "a")]) },

@@ -29,7 +29,7 @@ pub struct AnonymousTopic(Str);
 
 impl Source {
     /// `replay` is `None` for a live task.
-    pub fn of_node(replay: Option<&str>, task: &str, node: &str) -> Self {
+    pub fn for_node(replay: Option<&str>, task: &str, node: &str) -> Self {
         let name = match replay {
             Some(replay) => format!("{NODE_PREFIX}{replay}/{task}:{node}"),
             None => format!("{NODE_PREFIX}{task}:{node}"),
@@ -37,7 +37,7 @@ impl Source {
         Self::Node(AnonymousTopic(name.into()))
     }
 
-    pub fn of_aggregate(HandlerName { topic, handler }: &HandlerName) -> Self {
+    pub fn for_aggregate(HandlerName { topic, handler }: &HandlerName) -> Self {
         Self::Aggregate(format!("{AGGREGATE_PREFIX}{topic}:{handler}").into())
     }
 
@@ -109,9 +109,14 @@ mod tests {
     fn a_source_is_read_back_from_its_name() {
         let handler = HandlerName { topic: "a:b".into(), handler: "sum".into() };
         for (source, name, task, is_replay) in [
-            (Source::of_node(None, "cpu", "alert2"), "main:cpu:alert2", Some("cpu"), false),
-            (Source::of_node(Some("r"), "cpu", "alert2"), "main:r/cpu:alert2", Some("r/cpu"), true),
-            (Source::of_aggregate(&handler), "aggregate:a:b:sum", None, false),
+            (Source::for_node(None, "cpu", "alert2"), "main:cpu:alert2", Some("cpu"), false),
+            (
+                Source::for_node(Some("r"), "cpu", "alert2"),
+                "main:r/cpu:alert2",
+                Some("r/cpu"),
+                true,
+            ),
+            (Source::for_aggregate(&handler), "aggregate:a:b:sum", None, false),
             (Source::default(), "", None, false),
         ] {
             assert_eq!(&**source.name(), name);

@@ -251,7 +251,7 @@ impl Topics {
         let states = &self.open.get(topic).or_else(|| self.closed.get(topic))?.states;
         Some(match states.get(id)? {
             Entry::Event(event) => Arc::clone(event),
-            Entry::Restored(state) => Arc::new(Event::of_state(
+            Entry::Restored(state) => Arc::new(Event::from_state(
                 topic.clone(),
                 id.clone(),
                 position,

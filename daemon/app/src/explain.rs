@@ -298,7 +298,7 @@ impl Inquiry<'_> {
                 .all
                 .iter()
                 .filter_map(|sample| sample.point())
-                .map(SeriesKey::of)
+                .map(SeriesKey::from_point)
                 .collect(),
             drains_queue: !self.wait.is_zero(),
         }

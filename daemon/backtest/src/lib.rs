@@ -85,7 +85,7 @@ pub async fn run(
 /// The reasons why a tally may mislead, as sentences.
 pub fn caveats(plan: &Plan, dbrps: &[(Str, Str)], tally: &Tally) -> Vec<String> {
     let mut caveats = Vec::new();
-    let reads = Reads::of([(plan, dbrps)]).to_string();
+    let reads = Reads::from_tasks([(plan, dbrps)]).to_string();
     if tally.points == 0 && !reads.is_empty() {
         caveats
             .push(format!("InfluxDB has no points of {reads} for this rule in this time range."));

@@ -17,7 +17,7 @@ pub struct Reads(pub(crate) BTreeMap<Measurement, BTreeSet<TagFilter>>);
 
 impl Reads {
     /// Takes the plan of each task, with its databases and retention policies.
-    pub fn of<'a>(tasks: impl IntoIterator<Item = (&'a Plan, &'a [(Str, Str)])>) -> Self {
+    pub fn from_tasks<'a>(tasks: impl IntoIterator<Item = (&'a Plan, &'a [(Str, Str)])>) -> Self {
         let mut reads = Self::default();
         for (plan, dbrps) in tasks {
             for wanted in plan.wanted() {

@@ -17,7 +17,7 @@ pub(crate) struct Environment {
 }
 
 impl Environment {
-    pub(crate) fn of_process(commit: Option<&'static str>) -> Self {
+    pub(crate) fn from_process(commit: Option<&'static str>) -> Self {
         let vars = std::env::vars_os();
         let vars = vars.filter_map(|(name, value)| {
             Some((name.into_string().ok()?, value.into_string().ok()?))

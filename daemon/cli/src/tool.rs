@@ -80,7 +80,7 @@ impl Tool {
     pub fn main(&'static self, commit: Option<&'static str>) -> ExitCode {
         let words = std::env::args_os().skip(1).map(|word| word.to_string_lossy().into_owned());
         terminal::start_progress();
-        let outcome = self.run(words.collect(), Environment::of_process(commit));
+        let outcome = self.run(words.collect(), Environment::from_process(commit));
         terminal::stop_progress();
         terminal::print_error(&outcome.err);
         match terminal::print(&outcome.out) {

@@ -43,6 +43,6 @@ impl Download {
     /// Returns `None` at the end of the response.
     pub async fn next_chunk(&mut self) -> Result<Option<Vec<u8>>, Error> {
         let chunk = self.response.chunk().await;
-        Ok(chunk.map_err(|e| Error::of_transport(&self.address, e))?.map(Vec::from))
+        Ok(chunk.map_err(|e| Error::from_transport(&self.address, e))?.map(Vec::from))
     }
 }

@@ -52,7 +52,7 @@ impl Error {
         Self::NotTheApi { address: address.to_string(), why: why.into() }
     }
 
-    pub(crate) fn of_transport(address: &Address, error: reqwest::Error) -> Self {
+    pub(crate) fn from_transport(address: &Address, error: reqwest::Error) -> Self {
         let root = error_chain(&error).last().map(plain).unwrap_or_default();
         let tls = error_chain(&error).find_map(|cause| cause.downcast_ref());
         let http = error_chain(&error).filter_map(|cause| cause.downcast_ref()).last();

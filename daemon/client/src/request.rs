@@ -152,7 +152,7 @@ impl Client {
     pub(crate) async fn send(&self, request: RequestBuilder) -> Result<Response, Error> {
         let (http, request) = request.build_split();
         let sent = async { connect::send(&http, request?).await };
-        let response = sent.await.map_err(|e| Error::of_transport(&self.address, e))?;
+        let response = sent.await.map_err(|e| Error::from_transport(&self.address, e))?;
         let status = response.status();
         let code = response.status().as_u16();
         if status.is_success() {
@@ -189,7 +189,7 @@ impl Client {
 
     pub(crate) fn read_error(&self, error: ReadError) -> Error {
         match error {
-            ReadError::Connection(error) => Error::of_transport(&self.address, error),
+            ReadError::Connection(error) => Error::from_transport(&self.address, error),
             _ => Error::not_the_api(&self.address, format!("sent too much data ({error})")),
         }
     }

@@ -147,7 +147,7 @@ async fn a_connection_that_breaks_at_the_port_of_gossip_is_blamed_on_the_address
     let result = client(&serve("").await, Trust::System).ping().await;
     let Err(Error::Interrupted { source, .. }) = result else { panic!("{result:?}") };
     let (gossip, _) = Address::parse("http://a:9090").expect("an address");
-    let error = Error::of_transport(&gossip, source);
+    let error = Error::from_transport(&gossip, source);
     assert!(matches!(error, Error::NotTheApi { .. }), "{error:?}");
 }
 

@@ -17,7 +17,7 @@ use crate::turns::Cluster;
 pub struct QueueId(pub u128);
 
 impl QueueId {
-    pub fn of(event: &Event, handler: &str) -> Self {
+    pub fn new(event: &Event, handler: &str) -> Self {
         let mut bytes = Vec::with_capacity(160);
         for text in [&*event.topic, &*event.body.id, &**event.body.source.name(), handler] {
             bytes.extend_from_slice(&(text.len() as u32).to_le_bytes());

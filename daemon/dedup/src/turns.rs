@@ -157,7 +157,7 @@ impl Dedup {
     ) -> bool {
         self.now = now;
         let from = offerer.map(|offerer| offerer.member);
-        let id = QueueId::of(event, handler);
+        let id = QueueId::new(event, handler);
         let position = event.body.position;
         if position <= self.done.position(id) {
             self.counters.suppressed += u64::from(from.is_none());
@@ -434,11 +434,11 @@ impl Dedup {
     }
 
     pub fn is_done(&self, event: &Event, handler: &str) -> bool {
-        event.body.position <= self.done(QueueId::of(event, handler))
+        event.body.position <= self.done(QueueId::new(event, handler))
     }
 
     pub fn is_waiting(&self, event: &Event, handler: &str) -> bool {
-        let queue = self.queues.get(&QueueId::of(event, handler));
+        let queue = self.queues.get(&QueueId::new(event, handler));
         queue.is_some_and(|queue| queue.events.contains_key(&event.body.position))
     }
 

@@ -220,7 +220,7 @@ impl Graph {
     /// Delivers a point to the root.
     pub(crate) fn point(&mut self, point: &GroupedPoint, world: &dyn World) {
         if self.has_stages {
-            self.context.written = Some(Stamp::of_written(&point.point));
+            self.context.written = Some(Stamp::for_written(&point.point));
         }
         enter(&mut self.slots, MessageRef::Point(point), &mut self.context, world);
     }

@@ -161,7 +161,7 @@ impl Grouper {
         if is_named(&self.last, by_name, name) && *self.last.dimensions() == dimensions {
             return self.last.beside(tags);
         }
-        Group::of(&dimensions, name, tags)
+        Group::new(&dimensions, name, tags)
     }
 
     /// Drops groups for which no node keeps state.

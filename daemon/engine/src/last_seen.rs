@@ -46,7 +46,7 @@ plain_codec!(SeriesKey);
 
 impl SeriesKey {
     #[inline]
-    pub fn of(point: &Point) -> Self {
+    pub fn from_point(point: &Point) -> Self {
         Self::from_bits(point.series_hash())
     }
 

@@ -250,7 +250,7 @@ impl Stage {
             self.pass_signal(message, false);
             return;
         };
-        let held = Held { message, stamp: Stamp::of_signal(time), marks: Marks::default() };
+        let held = Held { message, stamp: Stamp::for_signal(time), marks: Marks::default() };
         self.hold(now, group, Lane::Group, held, due);
     }
 

@@ -177,11 +177,11 @@ impl Plan {
     /// Parses and evaluates `script`, and validates every node. The caller must check that the
     /// script has the task type of `definition` ([`tick::ast::Program::task_type`]).
     pub fn build(script: &str, definition: Definition<'_>) -> Result<Self, PlanError> {
-        Self::of_program(&tick::parse(script).map_err(PlanError)?, definition)
+        Self::from_program(&tick::parse(script).map_err(PlanError)?, definition)
     }
 
     /// Like [`Plan::build`], for a script that is already parsed.
-    pub fn of_program(program: &Program, definition: Definition<'_>) -> Result<Self, PlanError> {
+    pub fn from_program(program: &Program, definition: Definition<'_>) -> Result<Self, PlanError> {
         let Definition { task_type, vars, template, functions, deadman } = definition;
         let inputs = Inputs { task_type, vars, allow_missing: template };
         let mut builder = PlanBuilder::new(functions);
@@ -320,7 +320,7 @@ impl Plan {
     /// the `from`.
     fn required_tags(&self, from: &PlannedNode) -> Option<TagFilter> {
         let required = |node: &PlannedNode| {
-            tags::condition_of(node).map_or(Some(TagFilter::default()), TagFilter::of)
+            tags::condition_of(node).map_or(Some(TagFilter::default()), TagFilter::from_condition)
         };
         let own = required(from).filter(|_| self.nodes[0].watchers.is_empty())?;
         let is_counted = !from.watchers.is_empty() || !self.expiring_after(&from.name).is_empty();

@@ -30,7 +30,7 @@ pub struct Series {
 impl Series {
     /// Converts it to a batch, grouped by these dimensions.
     pub fn into_batch(self, dimensions: &Dimensions, tmax: Time) -> Batch {
-        let group = Group::of(dimensions, &self.name, &self.tags);
+        let group = Group::new(dimensions, &self.name, &self.tags);
         Batch { group, name: self.name, tmax, points: self.points.into() }
     }
 }

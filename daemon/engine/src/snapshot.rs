@@ -105,7 +105,7 @@ impl Snapshot {
 
 impl SnapshotTimes {
     /// Reads the times of an encoded snapshot.
-    pub fn of(bytes: &[u8]) -> Result<Self, SnapshotError> {
+    pub fn from_snapshot(bytes: &[u8]) -> Result<Self, SnapshotError> {
         open(bytes).map(|(times, _)| times)
     }
 }

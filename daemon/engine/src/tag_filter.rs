@@ -17,17 +17,19 @@ pub struct TagFilter(BTreeMap<Str, BTreeSet<Str>>);
 impl TagFilter {
     /// Returns a filter that every point satisfying the condition passes. Returns `None` for a
     /// stateful condition, which must see all points.
-    pub(crate) fn of(condition: &Lambda) -> Option<Self> {
+    pub(crate) fn from_condition(condition: &Lambda) -> Option<Self> {
         let code = Compiled::new(condition, Expected::Bool).ok()?;
-        (!code.is_stateful()).then(|| Self::of_expression(&condition.expr))
+        (!code.is_stateful()).then(|| Self::from_expression(&condition.expr))
     }
 
-    fn of_expression(expr: &Expr) -> Self {
+    fn from_expression(expr: &Expr) -> Self {
         match &expr.kind {
-            ExprKind::Lambda(inner) => Self::of_expression(inner),
+            ExprKind::Lambda(inner) => Self::from_expression(inner),
             ExprKind::Binary { op, left, right, .. } => match (op, &left.kind, &right.kind) {
-                (BinaryOp::And, ..) => Self::of_expression(left).and(Self::of_expression(right)),
-                (BinaryOp::Or, ..) => Self::of_expression(left).or(Self::of_expression(right)),
+                (BinaryOp::And, ..) => {
+                    Self::from_expression(left).and(Self::from_expression(right))
+                }
+                (BinaryOp::Or, ..) => Self::from_expression(left).or(Self::from_expression(right)),
                 (BinaryOp::Equal, ExprKind::Reference(tag), ExprKind::String { value, .. })
                 | (BinaryOp::Equal, ExprKind::String { value, .. }, ExprKind::Reference(tag))
                     if &**tag != "time" =>
@@ -109,7 +111,7 @@ mod tests {
             (r#""host" == 'a' AND sigma("v") > 2.0"#, None),
         ] {
             let lambda = tick::parse_lambda(condition).expect("a lambda");
-            let text = TagFilter::of(&lambda).map(|filter| {
+            let text = TagFilter::from_condition(&lambda).map(|filter| {
                 let one = |(tag, values): (Str, BTreeSet<Str>)| {
                     let values: Vec<&str> = values.iter().map(|value| &**value).collect();
                     format!("{tag}={}", values.join(","))

@@ -201,10 +201,10 @@ struct Bench {
 
 impl Bench {
     fn start(script: &str, settings: &Settings) -> Result<Self, String> {
-        Self::of(&plan(script, &BTreeMap::new())?, settings)
+        Self::from_plan(&plan(script, &BTreeMap::new())?, settings)
     }
 
-    fn of(plan: &Plan, settings: &Settings) -> Result<Self, String> {
+    fn from_plan(plan: &Plan, settings: &Settings) -> Result<Self, String> {
         let mut index = Index::default();
         index.insert(TaskKey(1), &settings.dbrps, &plan.wanted());
         Ok(Self {

@@ -42,7 +42,7 @@ pub enum OptionValue {
 
 impl OptionValue {
     /// Converts a script value, if options can have its type.
-    pub(crate) fn of(value: &Value) -> Option<Self> {
+    pub(crate) fn from_value(value: &Value) -> Option<Self> {
         Some(match value {
             Value::Bool(b) => Self::Bool(*b),
             Value::Int(n) => Self::Int(*n),

@@ -22,7 +22,7 @@ impl Instant {
     }
 
     /// The moment at which the wall clock shows this time.
-    pub fn of_wall(time: Time, now: Now) -> Self {
+    pub fn from_wall(time: Time, now: Now) -> Self {
         Self(now.at(time))
     }
 

@@ -46,7 +46,7 @@ impl Group {
 
     /// The group that a point of measurement `name` with `tags` has under `dimensions`. A missing
     /// dimension tag counts as the empty string.
-    pub fn of(dimensions: &Dimensions, name: &Str, tags: &Tags) -> Self {
+    pub fn new(dimensions: &Dimensions, name: &Str, tags: &Tags) -> Self {
         let name = dimensions.by_name.then(|| name.clone());
         Self::under(Arc::new(Shared { dimensions: dimensions.clone(), name, id: None }), tags)
     }
@@ -192,11 +192,11 @@ mod tests {
         let tags = |a: &str, b: &str| -> Tags {
             [("a".into(), a.into()), ("b".into(), b.into())].into_iter().collect()
         };
-        let one = Group::of(&dims, &"m".into(), &tags("x,b=y", "z"));
-        let two = Group::of(&dims, &"m".into(), &tags("x", "y,b=z"));
+        let one = Group::new(&dims, &"m".into(), &tags("x,b=y", "z"));
+        let two = Group::new(&dims, &"m".into(), &tags("x", "y,b=z"));
         assert_eq!(one.id(), "a=x,b=y,b=z");
         assert_eq!(two.id(), "a=x,b=y,b=z");
         assert_ne!(one, two);
-        assert_eq!(one, Group::of(&dims, &"other".into(), &tags("x,b=y", "z")));
+        assert_eq!(one, Group::new(&dims, &"other".into(), &tags("x,b=y", "z")));
     }
 }

@@ -19,9 +19,9 @@ pub struct Hashes {
 }
 
 impl Hashes {
-    /// Starts with the series hash, for a parser that already has the results of [`of_dbrp`] and
-    /// [`of_series_key`].
-    pub(crate) fn of_known_series(dbrp: u64, key: u64) -> Self {
+    /// Starts with the series hash, for a parser that already has the results of [`hash_dbrp`] and
+    /// [`hash_series_key`].
+    pub(crate) fn for_known_series(dbrp: u64, key: u64) -> Self {
         Self { series: AtomicU64::new(dbrp ^ key), fields: AtomicU64::new(0) }
     }
 }
@@ -49,14 +49,15 @@ impl Point {
     #[inline]
     pub fn series_hash(&self) -> u64 {
         cached(&self.hashes.series, || {
-            of_dbrp(&self.database, &self.retention_policy) ^ of_series_key(&self.name, &self.tags)
+            hash_dbrp(&self.database, &self.retention_policy)
+                ^ hash_series_key(&self.name, &self.tags)
         })
     }
 
     /// A hash of the whole point: its series, time and fields.
     #[inline]
     pub fn fingerprint(&self) -> u64 {
-        let fields = cached(&self.hashes.fields, || of_fields(&self.fields));
+        let fields = cached(&self.hashes.fields, || hash_fields(&self.fields));
         mix(self.series_hash() ^ self.time.0.cast_unsigned()) ^ fields
     }
 }
@@ -71,14 +72,14 @@ fn cached(cell: &AtomicU64, compute: impl FnOnce() -> u64) -> u64 {
     hash
 }
 
-pub(crate) fn of_dbrp(database: &str, retention_policy: &str) -> u64 {
+pub(crate) fn hash_dbrp(database: &str, retention_policy: &str) -> u64 {
     let mut hasher = FxHasher::default();
     hasher.write(database.as_bytes());
     hasher.write(retention_policy.as_bytes());
     hasher.finish()
 }
 
-pub(crate) fn of_series_key(name: &str, tags: &Tags) -> u64 {
+pub(crate) fn hash_series_key(name: &str, tags: &Tags) -> u64 {
     let mut hasher = FxHasher::default();
     hasher.write(name.as_bytes());
     for (key, value) in tags {
@@ -88,7 +89,7 @@ pub(crate) fn of_series_key(name: &str, tags: &Tags) -> u64 {
     hasher.finish()
 }
 
-fn of_fields(fields: &Fields) -> u64 {
+fn hash_fields(fields: &Fields) -> u64 {
     let mut hasher = FxHasher::default();
     for (name, value) in fields {
         hasher.write(name.as_bytes());

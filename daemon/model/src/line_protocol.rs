@@ -210,7 +210,7 @@ pub fn select(
         precision,
         database,
         retention_policy,
-        dbrp_hash: crate::hashes::of_dbrp(database, retention_policy),
+        dbrp_hash: crate::hashes::hash_dbrp(database, retention_policy),
         wanted,
         version,
     };

@@ -30,7 +30,7 @@ pub struct Acknowledgement {
 impl Acknowledgement {
     /// Acknowledges an id in its current state, without an author. Returns `None` if no topic has
     /// it as on.
-    pub fn of(topics: &Topics, alert: &Str, now: Time) -> Option<Self> {
+    pub fn for_alert(topics: &Topics, alert: &Str, now: Time) -> Option<Self> {
         let states = topics.names().filter_map(|topic| topics.level_of(topic, alert));
         let on: Vec<(Level, Time)> = states.filter(|(level, _)| *level != Level::Ok).collect();
         Some(Self {

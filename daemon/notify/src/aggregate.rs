@@ -50,7 +50,7 @@ struct Window {
 
 impl Aggregate {
     /// Returns `None` if the handler is of another kind.
-    pub(crate) fn of(handler: &Handler) -> Option<Self> {
+    pub(crate) fn from_handler(handler: &Handler) -> Option<Self> {
         let spec = handler.spec();
         let action = handler.action();
         let options = (action.kind.name == "aggregate").then_some(&action.options)?;
@@ -60,7 +60,7 @@ impl Aggregate {
             topic: options.text("topic").into(),
             interval: options.duration("interval"),
             message: Template::parse("message", message.unwrap_or(DEFAULT_MESSAGE), Mode::Text),
-            source: Source::of_aggregate(&spec.name()),
+            source: Source::for_aggregate(&spec.name()),
             window: None,
             positions: Positions::default(),
             omitted: 0,
@@ -124,11 +124,11 @@ impl Aggregate {
         let mut body = Body {
             position: self.positions.next(&self.id, window.end, now),
             message: message.unwrap_or_else(|error| error).into(),
-            details: Details::of_text(window.details.into()),
+            details: Details::from_html(window.details.into()),
             duration: window.duration,
             level: window.level,
             source: self.source.clone(),
-            ..Body::of_rows(&self.id, "", window.time, window.rows)
+            ..Body::from_rows(&self.id, "", window.time, window.rows)
         };
         body.data.recoverable = false;
         Some(Event { hops: window.hops + 1, ..Event::new(self.topic.clone(), Arc::new(body)) })
@@ -169,7 +169,8 @@ mod tests {
         let spec =
             serde_json::json!({"id": "agg", "topic": "t", "kind": "aggregate", "options": options});
         let spec = serde_json::from_value(spec).expect("a spec");
-        Aggregate::of(&Handler::compile(Arc::new(spec)).expect("valid")).expect("an aggregate")
+        Aggregate::from_handler(&Handler::compile(Arc::new(spec)).expect("valid"))
+            .expect("an aggregate")
     }
 
     fn aggregate() -> Aggregate {

@@ -68,7 +68,7 @@ impl Handler {
         }
         let matching =
             if spec.matching.is_empty() { None } else { Some(Match::compile(&spec.matching)?) };
-        let policy = Policy::of(spec.notify.as_ref(), action.kind)?.map(Arc::new);
+        let policy = Policy::for_handler(spec.notify.as_ref(), action.kind)?.map(Arc::new);
         let refuse = |why: &str| Err(InvalidPolicy(why.to_owned()).into());
         if policy.is_some() && action.is_internal() {
             return refuse(

@@ -55,7 +55,7 @@ impl Handlers {
     }
 
     /// The active handlers of a topic, ordered by id.
-    pub fn of_topic(&self, topic: &str) -> impl Iterator<Item = &Arc<Handler>> {
+    pub fn for_topic(&self, topic: &str) -> impl Iterator<Item = &Arc<Handler>> {
         self.active.get(topic).into_iter().flat_map(BTreeMap::values)
     }
 
@@ -75,7 +75,7 @@ impl Handlers {
         let old_aggregate = self.aggregates.remove(name);
         self.remove(name);
         let handler = Arc::new(Handler::compile(Arc::new(spec))?);
-        if let Some(mut aggregate) = Aggregate::of(&handler) {
+        if let Some(mut aggregate) = Aggregate::from_handler(&handler) {
             if let Some(old) = old_aggregate {
                 aggregate.succeed(old);
             }
@@ -135,7 +135,7 @@ impl Handlers {
         let mut topics = vec![topic.clone()];
         let mut next = 0;
         while let Some(topic) = topics.get(next).cloned() {
-            for target in self.of_topic(&topic).flat_map(|handler| handler.action().targets()) {
+            for target in self.for_topic(&topic).flat_map(|handler| handler.action().targets()) {
                 if topics.iter().all(|known| **known != *target) {
                     topics.push(target.into());
                 }

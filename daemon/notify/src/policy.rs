@@ -55,7 +55,7 @@ pub struct InvalidPolicy(pub(crate) String);
 
 impl Policy {
     /// The policy of a handler, if it has one.
-    pub(crate) fn of(
+    pub(crate) fn for_handler(
         block: Option<&Map<String, Value>>,
         kind: &HandlerKind,
     ) -> Result<Option<Self>, InvalidPolicy> {

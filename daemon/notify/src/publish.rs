@@ -73,10 +73,10 @@ impl Publisher {
     ) -> Vec<Unpublished> {
         let mut unpublished = Vec::new();
         let internal =
-            handlers.of_topic(&event.topic).filter(|handler| handler.action().is_internal());
+            handlers.for_topic(&event.topic).filter(|handler| handler.action().is_internal());
         for handler in internal.cloned().collect::<Vec<_>>() {
             // The event's own topic counts as visited, so that publishing back to it is a loop.
-            self.visited.insert(Visit::of(event));
+            self.visited.insert(Visit::from_event(event));
             match handler.judge(event) {
                 Verdict::Matched => {}
                 Verdict::Filtered => continue,
@@ -108,7 +108,7 @@ impl Publisher {
                     unpublished.push(Unpublished::Loop);
                     continue;
                 };
-                let is_first_visit = self.visited.insert(Visit::of(&event));
+                let is_first_visit = self.visited.insert(Visit::from_event(&event));
                 if is_first_visit {
                     self.events.push_back(event);
                 } else {
@@ -158,7 +158,7 @@ impl Publisher {
 }
 
 impl Visit {
-    fn of(event: &Event) -> Self {
+    fn from_event(event: &Event) -> Self {
         let body = &event.body;
         Self {
             topic: event.topic.clone(),

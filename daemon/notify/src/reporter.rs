@@ -97,7 +97,7 @@ impl Reporter {
         }
         let mut old = self.handlers.remove(topic).unwrap_or_default();
         let mut new = BTreeMap::new();
-        for handler in handlers.of_topic(topic).filter(|handler| handler.policy().is_some()) {
+        for handler in handlers.for_topic(topic).filter(|handler| handler.policy().is_some()) {
             let id = handler.name().handler;
             let group_of = old.remove(&id).map(|tracked| tracked.group_of).unwrap_or_default();
             new.insert(id, Tracked { handler: Arc::clone(handler), group_of });
@@ -311,7 +311,7 @@ impl Reporter {
     pub fn has_reported(&self, name: &HandlerName, event: &Event) -> bool {
         let Some(policy) = self.policy(name) else { return false };
         let (group, _) = group_for(name, policy, event);
-        let report = self.report(GroupKey::of(&name.topic, &name.handler, &group));
+        let report = self.report(GroupKey::new(&name.topic, &name.handler, &group));
         let reported = report.and_then(|report| report.alert(&event.body.id));
         reported.is_some_and(|alert| alert.level != Level::Ok)
     }
@@ -403,7 +403,7 @@ impl Reporter {
         let name = handler.name();
         let policy = handler.policy().expect("only handlers with notify are tracked");
         let (group_id, _) = group_for(&name, policy, event);
-        let key = GroupKey::of(&name.topic, &name.handler, &group_id);
+        let key = GroupKey::new(&name.topic, &name.handler, &group_id);
         let known =
             self.groups.get_mut(&key).and_then(|group| group.candidates.get_mut(&event.body.id));
         if let Some(known) = known
@@ -461,7 +461,7 @@ impl Reporter {
         let name = handler.name();
         let policy = handler.policy().expect("only handlers with notify are tracked");
         let (group_id, tags) = group_for(&name, policy, &candidate.event);
-        let key = GroupKey::of(&name.topic, &name.handler, &group_id);
+        let key = GroupKey::new(&name.topic, &name.handler, &group_id);
         let id = candidate.event.body.id.clone();
         self.tracked_mut(&name).expect("the handler is tracked").group_of.insert(id.clone(), key);
         let group = self.groups.entry(key).or_insert_with(|| Group::new(name, group_id, tags));

@@ -45,7 +45,7 @@ pub fn route(handlers: &Handlers, event: &Event) -> Vec<Route> {
 /// True if the alert is on, and no handler of its topic matches it. A topic may lack handlers if
 /// its alerts have inline ones, or are the member's own problems.
 pub fn is_unrouted(handlers: &Handlers, event: &Event) -> bool {
-    let mut all = handlers.of_topic(&event.topic).peekable();
+    let mut all = handlers.for_topic(&event.topic).peekable();
     let Body { level, source, data, .. } = &*event.body;
     let needs_handler =
         || !data.task.is_empty() && handlers.external(source.name()).next().is_none();
@@ -72,7 +72,7 @@ pub(crate) fn responsible_for<'a>(
             && handler.policy().is_none_or(sends_now)
             && !failed.contains(&handler.name())
     };
-    let mut open: VecDeque<_> = handlers.of_topic(&event.topic).filter(is_route).collect();
+    let mut open: VecDeque<_> = handlers.for_topic(&event.topic).filter(is_route).collect();
     let mut visited = BTreeSet::from([&*event.topic]);
     while let Some(handler) = open.pop_front() {
         if !handler.takes(event) {
@@ -83,7 +83,7 @@ pub(crate) fn responsible_for<'a>(
         }
         for topic in handler.action().targets() {
             if visited.insert(topic) {
-                open.extend(handlers.of_topic(topic));
+                open.extend(handlers.for_topic(topic));
             }
         }
     }

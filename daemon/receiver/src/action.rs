@@ -15,7 +15,7 @@ impl Action {
     pub fn parse(kind: &str, options: &Map<String, Value>) -> Result<Self, KindError> {
         let found = KINDS.iter().copied().find(|known| known.name == kind);
         let kind = found.ok_or_else(|| KindError::Unknown(kind.to_owned()))?;
-        let options = Options::of_handler(kind, options)?;
+        let options = Options::for_handler(kind, options)?;
         (kind.check)(&options).map_err(KindError::Value)?;
         Ok(Self { kind, options })
     }

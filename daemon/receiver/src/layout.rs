@@ -94,10 +94,10 @@ impl Markup {
 
 impl Layout {
     /// Returns `None` for an event of a handler without `notify`.
-    pub(crate) fn of(c: &Context<'_>) -> Option<Self> {
+    pub(crate) fn from_context(c: &Context<'_>) -> Option<Self> {
         let group = c.event.group.as_deref()?;
         let body = c.body();
-        let page = Page::of(c);
+        let page = Page::from_context(c);
         let (Title { line: title, rest }, others): (_, Vec<_>) = if group.has_own_message {
             // A handler's template may or may not list the alerts of a group.
             let is_left_out = |alert: &&GroupedAlert| !body.message.contains(alert.text());
@@ -244,7 +244,7 @@ pub(crate) struct Page<'a> {
 }
 
 impl<'a> Page<'a> {
-    pub(crate) fn of(c: &Context<'a>) -> Self {
+    pub(crate) fn from_context(c: &Context<'a>) -> Self {
         Self { base: c.external_url, topic: &c.event.topic }
     }
 
@@ -273,7 +273,8 @@ impl<'a> Page<'a> {
     /// The link back from PagerDuty. Without `notify` or `external-url`, it is the address of the
     /// API, as in the original.
     pub(crate) fn client_url(c: &Context<'_>) -> String {
-        let page = c.event.group.as_ref().and_then(|group| Page::of(c).message(c.body(), group));
+        let page =
+            c.event.group.as_ref().and_then(|group| Page::from_context(c).message(c.body(), group));
         page.unwrap_or_else(|| c.api.to_owned())
     }
 

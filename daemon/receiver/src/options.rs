@@ -21,7 +21,7 @@ impl Options {
 
     /// Validates the options of a handler: names, types and templates. As in the original, names
     /// are case-insensitive.
-    pub(crate) fn of_handler(
+    pub(crate) fn for_handler(
         kind: &'static HandlerKind,
         given: &Map<String, Value>,
     ) -> Result<Self, KindError> {
@@ -44,7 +44,7 @@ impl Options {
     }
 
     /// An element of a section. The values are not validated.
-    pub fn of_section(keys: BTreeMap<&'static str, Value>) -> Self {
+    pub fn for_section(keys: BTreeMap<&'static str, Value>) -> Self {
         Self(keys.into_iter().map(|(key, value)| (key.to_owned(), value)).collect())
     }
 

@@ -66,7 +66,7 @@ impl HandlerKind {
         now: Time,
     ) -> Result<(Arc<Event>, Options), String> {
         let mut options = Map::new();
-        let mut body = Body::of_rows("test", "test", now, Vec::new());
+        let mut body = Body::from_rows("test", "test", now, Vec::new());
         body.message = format!("test {} message", self.name).into();
         body.source = Source::Other("service-tests".into());
         for sample in self.test {
@@ -78,7 +78,7 @@ impl HandlerKind {
             match sample.sets {
                 Sets::Id => body.id = text()?.into(),
                 Sets::Message => body.message = text()?.into(),
-                Sets::Details => body.details = Details::of_text(text()?.into()),
+                Sets::Details => body.details = Details::from_html(text()?.into()),
                 Sets::Level => body.level = text()?.parse().map_err(|e| format!("{e}"))?,
                 Sets::Option(name) if !given.contains_key(sample.name) && self.has_key(name) => {}
                 Sets::Option(name) => {
@@ -87,7 +87,7 @@ impl HandlerKind {
                 Sets::Nothing => {}
             }
         }
-        let options = Options::of_handler(self, &options).map_err(|error| match error {
+        let options = Options::for_handler(self, &options).map_err(|error| match error {
             KindError::Options { text, .. } => text,
             error => error.to_string(),
         })?;

@@ -306,7 +306,7 @@ fn texts_are_cut_to_what_the_receiver_takes() {
     let body = |end: &str| Body {
         id: format!("{}{end}", "host=é,".repeat(1000)).into(),
         message: long.clone(),
-        details: Details::of_text(long.clone()),
+        details: Details::from_html(long.clone()),
         ..body()
     };
     for (kind, field, most) in [

@@ -100,7 +100,7 @@ impl Receivers {
             let state = self.topics.last_event(&topic, &body.id, Position::FIRST);
             let state = state.expect("the topic has just refreshed it");
             let reading = state.body.reading.as_ref().expect("a refresh leaves a reading");
-            for handler in self.handlers.of_topic(&topic) {
+            for handler in self.handlers.for_topic(&topic) {
                 let key = (handler.name(), body.id.clone());
                 self.held.refresh(now, &self.silences, &key, reading, &mut sent);
             }
@@ -134,7 +134,7 @@ impl Receivers {
 
     /// Acknowledges an alert. Returns false if no topic has it as on. Call [`Self::advance`] first.
     pub fn acknowledge(&mut self, now: Time, id: &Str) -> bool {
-        let Some(acknowledgement) = Acknowledgement::of(&self.topics, id, now) else {
+        let Some(acknowledgement) = Acknowledgement::for_alert(&self.topics, id, now) else {
             return false;
         };
         self.acknowledgements.set(id, Some(acknowledgement));
@@ -197,7 +197,7 @@ impl Receivers {
         if event.body.quiet {
             return;
         }
-        if self.handlers.of_topic(&event.topic).next().is_none() {
+        if self.handlers.for_topic(&event.topic).next().is_none() {
             let receiver = Receiver::Topic(event.topic.clone());
             sent.push(Notification { at: now, event: Arc::clone(&event), receiver });
         }

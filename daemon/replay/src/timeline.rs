@@ -37,7 +37,7 @@ pub struct Timeline {
     pub(crate) bytes: usize,
     /// The fields that the conditions refer to and that have had no number yet.
     candidates: Vec<Plot>,
-    /// See [`Timeline::of_group`].
+    /// See [`Timeline::for_group`].
     only: Option<Tags>,
 }
 
@@ -110,7 +110,7 @@ impl Timeline {
 
     /// A timeline with nothing but the values behind one alert, which has these tags. If the plan
     /// has no such node, it has the values of all alert nodes.
-    pub fn of_group(plan: &Plan, range: (Time, Time), node: &str, tags: Tags) -> Self {
+    pub fn for_group(plan: &Plan, range: (Time, Time), node: &str, tags: Tags) -> Self {
         let mut timeline = Self { only: Some(tags), ..Self::new(plan, range) };
         if let Some(path) = plan.alert_paths().find(|path| *path.alert.name == *node) {
             timeline.candidates.retain(|plot| plot.node == path.alert.id);

@@ -259,13 +259,13 @@ impl CatchUp {
         let last = points.last().map_or(first, |point| point.time);
         let queued = queued.filter(|point| (first..=last).contains(&point.time));
         let live: FxHashMap<_, _> =
-            queued.map(|point| ((SeriesKey::of(point), point.time), point)).collect();
+            queued.map(|point| ((SeriesKey::from_point(point), point.time), point)).collect();
 
         // The slice is added in reverse, and before the points of earlier slices. `step` takes
         // points from the end, so those with the same arrival stay in the order of the read.
         let mut earlier = std::mem::take(&mut self.points);
         for point in points.iter().rev() {
-            let series = SeriesKey::of(point);
+            let series = SeriesKey::from_point(point);
             // The read is wide enough for the series with the largest lag or skew, so it has more
             // than the others need.
             let Some(arrival) = self.arrival(point, state.task.seen.skew(series)) else {

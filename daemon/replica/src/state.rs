@@ -200,7 +200,7 @@ impl State {
         taken: Option<Time>,
         now: Time,
     ) -> Result<Option<Self>, SnapshotError> {
-        let gap = SnapshotTimes::of(&copy.snapshot)?.gap;
+        let gap = SnapshotTimes::from_snapshot(&copy.snapshot)?.gap;
         let (from, to) = gap;
         let lacks =
             |taken| from.plus(ABOUT_EQUAL) < taken && taken < to && now.since(to) < TOGETHER;

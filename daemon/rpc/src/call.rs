@@ -83,7 +83,7 @@ impl Call {
         self.path().trim_start_matches("/rpc/v1/")
     }
 
-    pub fn of_path(path: &str) -> Option<Self> {
+    pub fn from_path(path: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|call| call.path() == path)
     }
 

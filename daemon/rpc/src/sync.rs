@@ -126,7 +126,7 @@ impl StateVersion {
     }
 
     /// The version of the state that an event sets.
-    pub fn of(event: &Event) -> Self {
+    pub fn from_event(event: &Event) -> Self {
         Self::new(event.body.position, event.body.level, event.body.reading.as_deref())
     }
 }

@@ -102,7 +102,7 @@ fn event() -> Event {
     let body = Body {
         id: "host=a".into(),
         message: "m".into(),
-        details: Details::of_text("d".into()),
+        details: Details::from_html("d".into()),
         time: Time(1),
         duration: Duration(2),
         level: Level::Warning,
@@ -123,7 +123,7 @@ fn event() -> Event {
         quiet: false,
         reading: None,
         why_ended: None,
-        source: Source::of_node(None, "t", "alert2"),
+        source: Source::for_node(None, "t", "alert2"),
         position: position(),
     };
     Event::new("cpu".into(), body.into())
@@ -267,7 +267,7 @@ fn every_call_comes_back_as_it_was_sent() {
     assert_eq!(requests.len(), Call::ALL.len());
     for (request, call) in requests.iter().zip(Call::ALL) {
         assert_eq!(request.call(), call);
-        assert_eq!(Call::of_path(call.path()), Some(call));
+        assert_eq!(Call::from_path(call.path()), Some(call));
         let body = encode_request(&header(), request);
         assert_eq!(decode_request(call.path(), &body), Ok((header(), request.clone())));
     }

@@ -43,7 +43,7 @@ pub fn encode_request(header: &Header, request: &Request) -> Vec<u8> {
 
 /// Decodes the body of a request that was sent to `path`.
 pub fn decode_request(path: &str, body: &[u8]) -> Result<(Header, Request), WireError> {
-    let call = Call::of_path(path).ok_or_else(|| WireError::UnknownPath(path.to_owned()))?;
+    let call = Call::from_path(path).ok_or_else(|| WireError::UnknownPath(path.to_owned()))?;
     check_size(body, call.request_limit())?;
     // Requests can contain events, which need the higher factor.
     let (header, request): (Header, Request) = decode(body, alert::MEMORY_FACTOR)?;

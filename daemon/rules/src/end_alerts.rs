@@ -78,7 +78,8 @@ pub async fn forget_here(tasks: &Tasks, selector: &Selector) -> BTreeSet<Str> {
     let selector = selector.clone();
     let find = move |running: &RunningTask| running.task().watched_alerts(selector.matcher());
     let by_task = tasks.runner.look_at(&tasks.runner.running(), find).await;
-    let alerts: Vec<_> = by_task.values().flatten().map(|alert| EndedAlert::of(&[alert])).collect();
+    let alerts: Vec<_> =
+        by_task.values().flatten().map(|alert| EndedAlert::from_states(&[alert])).collect();
     forget_and_wait(tasks, &alerts).await;
     alerts.into_iter().map(|alert| alert.id).collect()
 }
@@ -109,7 +110,7 @@ pub async fn end_matching(
     // Inhibiting alerts end last, so that the alerts that they inhibit are never sent.
     found.sort_by_key(|states| !states[0].origin.inhibits.is_empty());
     for chunk in found.chunks(CHUNK) {
-        let alerts = chunk.iter().map(|states| EndedAlert::of(states)).collect();
+        let alerts = chunk.iter().map(|states| EndedAlert::from_states(states)).collect();
         let request = EndRequest { author: author.to_owned(), alerts };
         for alert in &request.alerts {
             audit::record("end", format_args!("alert {}", alert.id));
@@ -174,7 +175,7 @@ fn forget_groups(tasks: &Tasks, alerts: &[EndedAlert]) {
 
 impl EndedAlert {
     /// `states` has the alert in each of its topics.
-    fn of(states: &[&CurrentAlert]) -> Self {
+    fn from_states(states: &[&CurrentAlert]) -> Self {
         let CurrentAlert { id, origin, .. } = states[0];
         Self {
             id: id.clone(),

@@ -145,7 +145,7 @@ impl Job {
                 Err(why) => caveats.push(format!("The current version cannot run: {why}.")),
             }
         }
-        let reads = Reads::of(planned.iter().map(|(plan, dbrps)| (plan, &**dbrps)));
+        let reads = Reads::from_tasks(planned.iter().map(|(plan, dbrps)| (plan, &**dbrps)));
         let tallies = runtime.block_on(self.feed(&reads, backtests));
         let mut tallies = tallies.map_err(Mistake::general)?.into_iter();
         let draft = tallies.next().expect("each backtest has a tally");

@@ -102,11 +102,11 @@ impl InfluxDbs {
 impl InfluxDbs {
     /// A single InfluxDB at this URL.
     fn at(url: &str) -> Self {
-        Self::of(&format!("[[influxdb]]\nurls = [\"{url}\"]"))
+        Self::from_sections(&format!("[[influxdb]]\nurls = [\"{url}\"]"))
     }
 
     /// The InfluxDBs of these configuration sections.
-    fn of(sections: &str) -> Self {
+    fn from_sections(sections: &str) -> Self {
         let text = format!("data_dir = \"/d\"\n{sections}");
         let config = host::config::parse(std::path::Path::new("k.conf"), &text).expect("valid");
         let influxdbs = Self::default();

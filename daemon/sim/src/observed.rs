@@ -151,7 +151,7 @@ impl Observed {
     }
 
     /// All events with the id of this one, by time.
-    pub(crate) fn of_id(
+    pub(crate) fn events_with_id(
         &self,
         name: &EventName,
     ) -> impl Iterator<Item = (&EventName, &EventHistory)> {

@@ -46,7 +46,7 @@ pub fn run(
     serve: impl FnOnce(Config, Log) -> anyhow::Result<()>,
 ) -> ExitCode {
     match parse(args) {
-        Ok(Command::Run { flags }) => match config::load(&flags, &Environment::of_process()) {
+        Ok(Command::Run { flags }) => match config::load(&flags, &Environment::from_process()) {
             Ok(config) => start(config, serve),
             Err(problems) => fail("run", &format!("invalid configuration:\n{problems}")),
         },
@@ -96,7 +96,7 @@ fn print_config(flags: &config::Flags) -> ExitCode {
     if flags.config.is_none() {
         return print(&config::render(&config::Settings::default()));
     }
-    match config::load(flags, &Environment::of_process()) {
+    match config::load(flags, &Environment::from_process()) {
         Ok(config) => print(&config::render(&config.settings)),
         Err(problems) => fail("config", &format!("invalid configuration:\n{problems}")),
     }

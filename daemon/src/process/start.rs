@@ -100,7 +100,7 @@ async fn start_parts(
     let cluster = restored.member.cluster();
     let state = restored.member.state();
     let is_unconfirmed = restored.member.is_unconfirmed();
-    let written = shared::WriteTimes::of(&restored.member);
+    let written = shared::WriteTimes::from_member(&restored.member);
     let rpc_address = restored.addresses.rpc.clone();
 
     let (notices, notice_inbox) = mpsc::unbounded_channel();
@@ -296,7 +296,7 @@ impl Handle {
         if let Err(error) = self.app.log.reopen() {
             tracing::error!(service = "run", %error, "failed to reopen the log file");
         }
-        match host::config::load(&self.app.config.flags, &Environment::of_process()) {
+        match host::config::load(&self.app.config.flags, &Environment::from_process()) {
             Ok(config) => {
                 self.app.log.set_level(config.logging.level);
                 self.app.keys.set(&config);

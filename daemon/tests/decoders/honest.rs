@@ -20,7 +20,7 @@ use crate::decoders::{KEY, SPEAKER, gossip};
 const POSITION: Position = Position::at(Time(1_600_000_000_000_000_000));
 
 /// Valid inputs for the named decoder.
-pub(crate) fn of(name: &str) -> Vec<Vec<u8>> {
+pub(crate) fn inputs(name: &str) -> Vec<Vec<u8>> {
     match name {
         "request" => requests().iter().map(request).collect(),
         "answer" => replies().into_iter().map(answer).collect(),
@@ -216,7 +216,7 @@ fn body() -> Body {
     Body {
         id: "h=a".into(),
         message: "h=a is CRITICAL".into(),
-        details: Details::of_text("d".into()),
+        details: Details::from_html("d".into()),
         time: Time(1_600_000_000_000_000_000),
         duration: Duration(0),
         level: Level::Critical,
@@ -237,7 +237,7 @@ fn body() -> Body {
         quiet: false,
         reading: None,
         why_ended: None,
-        source: Source::of_node(None, "t", "alert2"),
+        source: Source::for_node(None, "t", "alert2"),
         position: POSITION,
     }
 }

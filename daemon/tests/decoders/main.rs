@@ -75,7 +75,7 @@ fn damaged(mut bytes: Vec<u8>, damage: &Damage) -> Vec<u8> {
 
 /// Valid inputs for each decoder, to be damaged.
 static HONEST: LazyLock<Vec<Vec<Vec<u8>>>> =
-    LazyLock::new(|| DECODERS.iter().map(|decoder| honest::of(decoder.name)).collect());
+    LazyLock::new(|| DECODERS.iter().map(|decoder| honest::inputs(decoder.name)).collect());
 
 /// Checks that decoding stays within the memory limit. Returns true if the input was decoded.
 fn check(decoder: &Decoder, bytes: &[u8]) -> bool {
@@ -142,7 +142,7 @@ proptest! {
         more in any::<Index>(), damage in damages(),
     ) {
         for name in ["event", "handler"] {
-            let honest = honest::of(name);
+            let honest = honest::inputs(name);
             let bytes = damaged(honest[more.index(honest.len())].clone(), &damage);
             let Some(written) = written_again(name, &bytes) else { continue };
             match written_again(name, &written) {
@@ -157,7 +157,7 @@ proptest! {
 #[test]
 fn valid_messages_are_decoded_within_the_limit() {
     for decoder in DECODERS {
-        for (at, bytes) in honest::of(decoder.name).into_iter().enumerate() {
+        for (at, bytes) in honest::inputs(decoder.name).into_iter().enumerate() {
             assert!(check(decoder, &bytes), "{}: the {at}th is read", decoder.name);
         }
     }

@@ -46,7 +46,7 @@ pub fn evaluate(
     let root = builder.root(inputs.task_type);
     let scope = BTreeMap::from([(inputs.task_type.word().into(), Value::Node(root))]);
     let defaults = BTreeMap::new();
-    let budget = Budget::of_script();
+    let budget = Budget::for_script();
     let mut evaluator = Evaluator { inputs, builder, scope, defaults, budget };
     program.statements.iter().try_for_each(|statement| evaluator.statement(statement))?;
     Ok(evaluator.defaults)

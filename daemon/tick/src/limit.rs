@@ -80,12 +80,12 @@ pub(crate) struct Budget {
 }
 
 impl Budget {
-    pub(crate) fn of_lambda() -> Self {
+    pub(crate) fn for_lambda() -> Self {
         let error = format!("lambda is larger than {MAX_LAMBDA_SIZE} expressions");
         Self { left: MAX_LAMBDA_SIZE * PART, error }
     }
 
-    pub(crate) fn of_script() -> Self {
+    pub(crate) fn for_script() -> Self {
         let error = format!("the values in the script exceed {} MiB", MAX_TOGETHER >> 20);
         Self { left: MAX_TOGETHER, error }
     }

@@ -90,7 +90,7 @@ pub enum Invalid {
 
 impl Desired {
     /// Validates `resource`. `image` is the default image.
-    pub fn of(
+    pub fn from_resource(
         resource: &KapacitorCluster,
         image: &str,
         allow_unsafe_pods: bool,
@@ -119,7 +119,7 @@ impl Desired {
             return Err(Invalid::Variable(variable.name.clone()));
         }
 
-        let names = Names::of(resource);
+        let names = Names::from_resource(resource);
         let mut spec = resource.spec.clone();
         spec.tls = spec.tls.with_issued(&names.certificate());
         spec.cluster.keys_secret_ref.get_or_insert_with(|| SecretKeyRef {
@@ -186,8 +186,8 @@ fn image_of(spec: &KapacitorClusterSpec, default: &str) -> String {
 mod tests {
     use super::*;
 
-    fn of(spec: KapacitorClusterSpec) -> Result<Desired, Invalid> {
-        Desired::of(&KapacitorCluster::new("demo", spec), "kapacitor:1", true)
+    fn validate(spec: KapacitorClusterSpec) -> Result<Desired, Invalid> {
+        Desired::from_resource(&KapacitorCluster::new("demo", spec), "kapacitor:1", true)
     }
 
     #[test]
@@ -201,7 +201,7 @@ mod tests {
             ("[cluster]\nadmin-keys = []", Some("must not set cluster.admin-keys")),
         ] {
             let extra_config = text.to_owned();
-            let got = of(KapacitorClusterSpec { extra_config, ..Default::default() });
+            let got = validate(KapacitorClusterSpec { extra_config, ..Default::default() });
             match (got, expect) {
                 (Ok(_), None) => {}
                 (Err(why), Some(part)) => assert!(why.to_string().contains(part), "{why}"),

@@ -32,7 +32,7 @@ pub(super) struct Memories(Mutex<BTreeMap<Option<String>, Arc<Memory>>>);
 
 impl Memories {
     /// The memory of a cluster. When a cluster is new, the memories of deleted ones are dropped.
-    pub(super) fn of(&self, cluster: &KapacitorCluster, context: &Context) -> Arc<Memory> {
+    pub(super) fn for_cluster(&self, cluster: &KapacitorCluster, context: &Context) -> Arc<Memory> {
         let mut all = self.0.lock();
         if !all.contains_key(&cluster.metadata.uid) {
             let clusters = context.clusters();

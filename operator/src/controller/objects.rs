@@ -210,7 +210,7 @@ impl Reconciler<'_> {
                 Err(kube::Error::Api(status)) if status.code == 403 => {
                     format!("set rights.{right} in the operator's chart")
                 }
-                Err(error) => return Err(Outcome::of_error(&format!("read the {kind}"), &error)),
+                Err(error) => return Err(Outcome::from_error(&format!("read the {kind}"), &error)),
             };
         let missing =
             Reason::MissingDependency.because(format!("cannot create a {kind}: {remedy}"));
@@ -312,7 +312,7 @@ impl Reconciler<'_> {
 
     fn check_owner<K: Object>(&self, live: &K) -> Result<(), Outcome> {
         let object = || format!("{} {}", K::kind(&()), live.name_any());
-        match Owner::of(live, &self.names, &self.cluster.uid().unwrap_or_default()) {
+        match Owner::from_object(live, &self.names, &self.cluster.uid().unwrap_or_default()) {
             Owner::Ours => Ok(()),
             Owner::Former => Err(Reason::Updating
                 .because(format!("waiting for Kubernetes to delete the previous {}", object()))),

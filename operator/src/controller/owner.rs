@@ -19,7 +19,7 @@ pub(super) enum Owner {
 
 impl Owner {
     /// The owner of an object, relative to the resource with these names and this UID.
-    pub(super) fn of<K: ResourceExt>(live: &K, names: &Names, uid: &str) -> Self {
+    pub(super) fn from_object<K: ResourceExt>(live: &K, names: &Names, uid: &str) -> Self {
         let owners = live.owner_references();
         let is_former = || {
             owners.iter().any(|owner| {
@@ -73,7 +73,7 @@ mod tests {
             let cluster = "demo".to_owned();
             let namespace = "ns".to_owned();
             let names = Names { cluster, namespace, domain: String::new() };
-            assert_eq!(Owner::of(&service, &names, "1"), expect, "{meta}");
+            assert_eq!(Owner::from_object(&service, &names, "1"), expect, "{meta}");
         }
     }
 }

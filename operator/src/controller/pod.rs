@@ -48,7 +48,7 @@ pub(super) struct Termination {
 }
 
 impl Termination {
-    fn of(pod: &Pod, now: Timestamp) -> Option<Self> {
+    fn from_pod(pod: &Pod, now: Timestamp) -> Option<Self> {
         // The timestamp of a pod's deletion is the end of its grace period.
         let end = pod.metadata.deletion_timestamp.as_ref()?.0;
         let seconds = pod.metadata.deletion_grace_period_seconds.unwrap_or_default();
@@ -58,7 +58,7 @@ impl Termination {
 }
 
 impl PodState {
-    pub(super) fn of(pod: &Pod, now: Timestamp) -> Self {
+    pub(super) fn from_pod(pod: &Pod, now: Timestamp) -> Self {
         let is_terminating = pod.metadata.deletion_timestamp.is_some();
         let is_ready = condition(pod, "Ready").is_some_and(|ready| ready.status == "True");
         let container = containers(pod).find(|container| container.name == CONTAINER);
@@ -76,7 +76,7 @@ impl PodState {
                 .and_then(|container| container.state.as_ref()?.running.as_ref())
                 .is_some(),
             is_ready: is_ready && !is_terminating,
-            termination: Termination::of(pod, now),
+            termination: Termination::from_pod(pod, now),
             replace: name::is_set(pod, name::REPLACE),
             stuck: if is_ready || is_terminating { None } else { why_stuck(pod, now) },
         }
@@ -160,7 +160,7 @@ mod tests {
             [("00:05", 5, false), ("01:09", 69, false), ("01:10", 70, true)]
         {
             let state =
-                PodState::of(&pod, format!("2026-01-01T00:{time}Z").parse().expect("a time"));
+                PodState::from_pod(&pod, format!("2026-01-01T00:{time}Z").parse().expect("a time"));
             assert_eq!(state.termination.expect("it stops").elapsed.as_secs(), elapsed);
             assert_eq!(state.is_lost(), is_lost, "{time}");
         }
@@ -198,7 +198,7 @@ mod tests {
         ] {
             let pod =
                 serde_json::from_value(json!({"metadata": {}, "status": status})).expect("a pod");
-            let state = PodState::of(&pod, "2026-01-01T00:10:00Z".parse().expect("a time"));
+            let state = PodState::from_pod(&pod, "2026-01-01T00:10:00Z".parse().expect("a time"));
             assert_eq!(state.stuck.as_deref(), expect, "{status}");
         }
     }

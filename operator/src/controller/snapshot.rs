@@ -62,7 +62,7 @@ impl Snapshot {
         context: &Context,
         cluster: &KapacitorCluster,
     ) -> Result<Self, Outcome> {
-        let names = Names::of(cluster);
+        let names = Names::from_resource(cluster);
         let set = context.api(&names.namespace).get_opt(&names.cluster).await;
         let selector = format!("{},{}", names.selector_text(), name::MANAGED);
         let pods = context
@@ -78,7 +78,10 @@ impl Snapshot {
             replicas: if is_deleted { 0 } else { cluster.spec.desired_replicas() },
             partition: cluster.spec.update_strategy.lowest_updated(),
             set: set.map_err(failed_to("read the StatefulSet"))?.map(Box::new),
-            pods: pods.iter().map(|(ordinal, pod)| (*ordinal, PodState::of(pod, now))).collect(),
+            pods: pods
+                .iter()
+                .map(|(ordinal, pod)| (*ordinal, PodState::from_pod(pod, now)))
+                .collect(),
             names: names.clone(),
             ..Self::default()
         };
@@ -161,7 +164,7 @@ async fn ask(
     pod: &Pod,
     key: Option<Arc<AdminKey>>,
 ) -> anyhow::Result<(MemberApi, Member)> {
-    let api = MemberApi::of(context, names, pod, key).await?;
+    let api = MemberApi::for_pod(context, names, pod, key).await?;
     let view: Cluster = api.reader()?.cluster().await?;
     let list = view
         .members

@@ -40,7 +40,7 @@ pub(super) struct Subscriptions {
 }
 
 impl Subscriptions {
-    pub(super) fn of(cluster: &KapacitorCluster, snapshot: &Snapshot) -> Self {
+    pub(super) fn new(cluster: &KapacitorCluster, snapshot: &Snapshot) -> Self {
         let members = snapshot.member_statuses(cluster.recorded_members());
         let reached = influxdbs::recorded(cluster);
         Self { members, influxdbs: influxdbs(cluster).collect(), reached, failures: Vec::new() }

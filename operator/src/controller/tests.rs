@@ -86,7 +86,7 @@ impl Snapshot {
         let mut resource = KapacitorCluster::new("demo", KapacitorClusterSpec::default());
         resource.status = Some(old.clone());
         let now = Timestamp::from_second(second).expect("in range");
-        status::next(&resource, self, &self.outcome(), Subscriptions::of(&resource, self), now)
+        status::next(&resource, self, &self.outcome(), Subscriptions::new(&resource, self), now)
     }
 
     fn status(&self) -> KapacitorClusterStatus {
@@ -273,7 +273,7 @@ fn an_influxdb_that_leaves_the_spec_is_remembered_for_its_subscriptions() {
     let recorded = |influxdb: &str, old: Option<KapacitorClusterStatus>| {
         let spec = serde_yaml::from_str(&format!("{{influxdb: [{influxdb}]}}")).expect("a spec");
         let resource = KapacitorCluster { status: old, ..KapacitorCluster::new("demo", spec) };
-        Subscriptions::of(&resource, &cluster(1, 1)).influxdbs
+        Subscriptions::new(&resource, &cluster(1, 1)).influxdbs
     };
     let influxdb = recorded("{name: a, urls: [x, y]}", None);
     for (spec, expect) in [

@@ -71,7 +71,7 @@ fn examples_and_renders_of_the_chart_are_followed() {
             assert_eq!(refusal(name, &cluster["spec"], None), None, "{shown}");
             assert_eq!(unknown(schema, &cluster["spec"], "spec"), None, "{shown}");
             let resource = serde_json::from_value(cluster.clone()).expect("checked before");
-            if let Err(why) = Desired::of(&resource, "kapacitord:1", true) {
+            if let Err(why) = Desired::from_resource(&resource, "kapacitord:1", true) {
                 panic!("{shown}: {why}");
             }
         }

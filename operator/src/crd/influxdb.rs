@@ -115,7 +115,7 @@ pub enum SubscriptionProtocol {
 
 impl SubscriptionProtocol {
     /// The protocol of the members' HTTP API.
-    pub fn of(tls: &Tls) -> Self {
+    pub fn from_tls(tls: &Tls) -> Self {
         if tls.api.is_some() { Self::Https } else { Self::Http }
     }
 

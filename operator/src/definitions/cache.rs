@@ -21,7 +21,7 @@ pub(super) struct ObjectKey {
 }
 
 impl ObjectKey {
-    pub(super) fn of(object: &impl Resource) -> Self {
+    pub(super) fn from_object(object: &impl Resource) -> Self {
         Self { namespace: object.namespace().unwrap_or_default(), name: object.name_any() }
     }
 }
@@ -93,18 +93,18 @@ impl<T> Cache<T> {
             let mut listed = BTreeSet::new();
             while let Some(event) = events.next().await {
                 if let Ok(Event::InitApply(object)) = &event {
-                    listed.insert(ObjectKey::of(object));
+                    listed.insert(ObjectKey::from_object(object));
                 }
                 match event {
                     Ok(Event::Apply(object) | Event::InitApply(object)) => {
-                        let key = ObjectKey::of(&object);
+                        let key = ObjectKey::from_object(&object);
                         let Some(item) = convert(object, self.get(&key).as_deref()) else {
                             continue;
                         };
                         self.items.lock().insert(key, Arc::new(item));
                     }
                     Ok(Event::Delete(object)) => {
-                        self.items.lock().remove(&ObjectKey::of(&object));
+                        self.items.lock().remove(&ObjectKey::from_object(&object));
                     }
                     Ok(Event::Init) => listed.clear(),
                     Ok(Event::InitDone) => {

@@ -62,7 +62,7 @@ pub(super) struct Entry {
 }
 
 impl Selection {
-    pub(crate) fn of(cluster: &KapacitorCluster, options: &Options) -> Self {
+    pub(crate) fn from_cluster(cluster: &KapacitorCluster, options: &Options) -> Self {
         let spec = &cluster.spec;
         let namespace = cluster.namespace().unwrap_or_default();
         let mut mistake = None;

@@ -155,7 +155,12 @@ fn outdated(shared: &Shared) -> Vec<(Arc<Definition>, DefinitionStatus)> {
     let now = Timestamp::now();
     let clusters = shared.clusters.all().into_iter();
     let clusters: Vec<_> = clusters
-        .map(|cluster| (ObjectKey::of(&*cluster), Selection::of(&cluster, &shared.context.options)))
+        .map(|cluster| {
+            (
+                ObjectKey::from_object(&*cluster),
+                Selection::from_cluster(&cluster, &shared.context.options),
+            )
+        })
         .collect();
     let mut queue = Vec::new();
     let mut turns = BTreeMap::<String, usize>::new();

@@ -74,7 +74,7 @@ pub(super) async fn run(shared: Arc<Shared>, key: ObjectKey) {
     let mut last_inputs = None;
     let mut due = Instant::now();
     while let Some(cluster) = shared.clusters.get(&key) {
-        let mut selection = Selection::of(&cluster, &shared.context.options);
+        let mut selection = Selection::from_cluster(&cluster, &shared.context.options);
         selection.unreadable = shared.unreadable_namespaces();
         let mut selected = shared.definitions();
         selected.retain(|definition| shared.selects(&selection, definition));
@@ -384,7 +384,7 @@ async fn read_members(
     const NO_MEMBER: &str = "no member is ready";
     ensure!(cluster.status.as_ref().is_some_and(|status| status.ready_replicas > 0), NO_MEMBER);
 
-    let names = Names::of(cluster);
+    let names = Names::from_resource(cluster);
     let params =
         ListParams::default().labels(&format!("{},{}", names.selector_text(), name::MANAGED));
     let pods = context.api::<Pod>(&names.namespace).list(&params).await;
@@ -417,7 +417,7 @@ async fn read_member(
     pod: &Pod,
     key: Arc<AdminKey>,
 ) -> anyhow::Result<(MemberApi, Inventory)> {
-    let api = MemberApi::of(context, names, pod, Some(key)).await?;
+    let api = MemberApi::for_pod(context, names, pod, Some(key)).await?;
     let states = api.reader()?.managed().await?;
     Ok((api, states.into_iter().map(|state| (state.key.clone(), state)).collect()))
 }

@@ -69,7 +69,7 @@ fn options() -> Options {
 }
 
 fn selection(namespace: &str, spec: &str) -> Selection {
-    Selection::of(&cluster(namespace, spec), &options())
+    Selection::from_cluster(&cluster(namespace, spec), &options())
 }
 
 fn plan(lines: &[&str]) -> Vec<Entry> {
@@ -187,7 +187,8 @@ fn only_a_cluster_in_a_shared_namespace_selects_other_namespaces() {
 fn a_resource_names_the_cluster_that_may_not_select_it() {
     let task = &resources(&["Task a/cpu -"])[0];
     let cluster = cluster("private", SHARED);
-    let clusters = [(ObjectKey::of(&cluster), Selection::of(&cluster, &options()))];
+    let clusters =
+        [(ObjectKey::from_object(&cluster), Selection::from_cluster(&cluster, &options()))];
     for (label, reason, text) in [
         ("shared", DefinitionReason::Pending, "add private to sharedClusterNamespaces"),
         ("other", DefinitionReason::NotSelected, "no KapacitorCluster selects"),
@@ -225,7 +226,7 @@ fn a_selector_that_cannot_work_is_a_mistake_and_not_an_empty_selection() {
     ] {
         let namespaces = watched.into_iter().flat_map(|list| list.split(',')).map(str::to_owned);
         let options = Options { namespaces: namespaces.collect(), ..options() };
-        let mistake = Selection::of(&cluster("ops", spec), &options).mistake;
+        let mistake = Selection::from_cluster(&cluster("ops", spec), &options).mistake;
         assert_eq!(mistake.is_some(), expect, "{spec}: {mistake:?}");
     }
 }
@@ -506,7 +507,7 @@ fn a_refused_change_has_the_counts_of_the_version_that_runs() {
     };
     let inventories = vec![before.iter().map(state).collect::<sync::Inventory>(); 2];
     let counts = |verdict: &Verdict| (verdict.running, verdict.members, verdict.firing);
-    let cluster = ObjectKey::of(&cluster("ops", SHARED));
+    let cluster = ObjectKey::from_object(&cluster("ops", SHARED));
     for (resource, expect) in [
         ("Task a/cpu {script: 'stream|'}", (2, 2, 5)),
         ("Task a/cpu {template: missing}", (2, 2, 5)),

@@ -109,7 +109,7 @@ mod tests {
         match what {
             "id" => body.id = large(),
             "message" => body.message = large(),
-            "details" => body.details = Details::of_text(large()),
+            "details" => body.details = Details::from_html(large()),
             "group" => data.group = large(),
             "tags" => data.tags = (0..9000).map(|n| (format!("k{n}").into(), long(400))).collect(),
             "a field" => {

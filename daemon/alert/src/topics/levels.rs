@@ -52,7 +52,7 @@ pub struct Correction {
 
 impl TopicLevels {
     /// The alerts of one node in one topic, in no particular order.
-    pub fn of(&self, source: &Source, topic: &str) -> Vec<TopicLevel<'_>> {
+    pub fn for_source(&self, source: &Source, topic: &str) -> Vec<TopicLevel<'_>> {
         let mut topics = self.by_source.get(source).into_iter().flatten();
         let Some(found) = topics.find(|node| *node.topic == *topic) else { return Vec::new() };
         let alerts = found.alerts.iter().cloned().map(|(id, group, level)| TopicLevel {

@@ -187,8 +187,8 @@ pub(super) async fn follow(
 /// Points to the last incident, if the alert has been on in the last day.
 fn last_recovery(inquiry: &Inquiry<'_>, story: &Story<'_>, alerts: &AlertSnapshot) -> Option<Step> {
     let task = &inquiry.task.id;
-    let source = Source::of_node(None, task, &story.path.alert.name);
-    let listed = alerts.listed(&Selection::of_task(task));
+    let source = Source::for_node(None, task, &story.path.alert.name);
+    let listed = alerts.listed(&Selection::for_task(task));
     let alert = listed.iter().map(|listed| listed.alert).find(|alert| {
         alert.level == Level::Ok
             && alert.origin.source == source
@@ -202,7 +202,7 @@ fn last_recovery(inquiry: &Inquiry<'_>, story: &Story<'_>, alerts: &AlertSnapsho
 
 /// An event with all that a `match` or a silence can test. A pending alert has its next level.
 fn event_body(ActiveAlert { alert, name, pending, .. }: &ActiveAlert) -> Arc<Body> {
-    let mut body = Body::of_rows(&alert.id, name, clock::now(), Vec::new());
+    let mut body = Body::from_rows(&alert.id, name, clock::now(), Vec::new());
     body.level = alert.level;
     match pending {
         Some((_, level)) if alert.level == Level::Ok => body.level = *level,

@@ -264,7 +264,7 @@ impl<'a, 'b> Walk<'a, 'b> {
     }
 
     fn error(&mut self, node: &PathNode) {
-        let trace = self.trace.of(node);
+        let trace = self.trace.for_node(node);
         let own = trace.and_then(|trace| trace.error.as_deref());
         // An error of the running task may come from other series. It counts if nothing else is
         // known.
@@ -365,7 +365,7 @@ impl<'a, 'b> Walk<'a, 'b> {
     /// or of one before it.
     fn trace_of(&mut self, node: &PathNode) -> Option<&'b NodeTrace> {
         self.is_computed &= !self.trace.lacks_past_of(node);
-        self.trace.of(node).filter(|_| self.is_computed)
+        self.trace.for_node(node).filter(|_| self.is_computed)
     }
 
     /// The groups of a running node that the series belongs to.

@@ -58,7 +58,7 @@ impl World for EmptyWorld {}
 impl Watcher for EmptyWorld {}
 
 impl Trace {
-    pub(super) fn of(&self, node: &PathNode) -> Option<&NodeTrace> {
+    pub(super) fn for_node(&self, node: &PathNode) -> Option<&NodeTrace> {
         self.nodes.get(node.id)
     }
 

@@ -73,7 +73,7 @@ impl Selection {
         Ok(Self { selector, group })
     }
 
-    pub fn of_task(task: &str) -> Self {
+    pub fn for_task(task: &str) -> Self {
         Self { selector: Selector { task: task.to_owned(), ..Selector::default() }, group: None }
     }
 
@@ -271,7 +271,7 @@ mod tests {
             why_ended: None,
             time: Time(1),
             origin: EventOrigin {
-                source: Source::of_node(None, task, "alert2"),
+                source: Source::for_node(None, task, "alert2"),
                 task: task.into(),
                 tags: pairs.map(|(name, value)| (name.into(), value.into())).collect(),
                 ..EventOrigin::default()

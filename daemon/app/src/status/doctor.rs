@@ -51,7 +51,7 @@ impl Checks {
     }
 
     /// Asks another member for its check.
-    pub async fn of(&self, app: &App, other: &Callee) -> Result<Json, String> {
+    pub async fn ask_member(&self, app: &App, other: &Callee) -> Result<Json, String> {
         let _asking = self.asking.lock().await;
         let question = Question { about: CHECK.into(), json: "null".into() };
         let answer = ask(&app.dialer.caller, other, question, PEER_TIMEOUT).await?;

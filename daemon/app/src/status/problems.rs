@@ -126,7 +126,7 @@ struct ProblemList {
 /// Checks for problems once. The returned future keeps checking, and sharing the results, until the
 /// member stops.
 pub async fn watch(app: Arc<App>, problems: Arc<Problems>) -> impl Future<Output = ()> {
-    problems.lock().zone = Zone::of(app.runner.zone(), clock::now());
+    problems.lock().zone = Zone::new(app.runner.zone(), clock::now());
     let mut observer = Observer::new(app.clone(), problems.clone());
     // Fails only if the member is already stopping.
     let _ = observer.check().await;
@@ -165,7 +165,7 @@ impl Problems {
     }
 
     /// One problem for each affected task, by id. This member's come first.
-    pub(crate) fn of_tasks(&self) -> BTreeMap<String, String> {
+    pub(crate) fn by_task(&self) -> BTreeMap<String, String> {
         let list = self.lock();
         let mut found = BTreeMap::new();
         let mut add = |problem: &Problem, place: &str| {

@@ -206,7 +206,7 @@ impl Checker {
             let message = folder::hide_options(&spec, error.to_string());
             let mut invalid = InvalidDefinition::key(key, message);
             if let HandlerError::Matcher(matcher) = &error {
-                invalid.place = error_position::of_matcher(&source.text, matcher);
+                invalid.place = error_position::matcher_place(&source.text, matcher);
             }
             invalid
         })?;

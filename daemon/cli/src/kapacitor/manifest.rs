@@ -68,7 +68,7 @@ pub(super) fn read(path: &Path) -> Result<Option<Vec<Resource>>, String> {
         }
         Err(_) => return Ok(None),
     };
-    let layout = Layout::of(&text);
+    let layout = Layout::parse(&text);
     layout.read_booleans(&text, &mut documents);
 
     let objects = objects("", &documents);

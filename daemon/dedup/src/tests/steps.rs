@@ -50,7 +50,7 @@ struct Subject {
 }
 
 fn queue() -> QueueId {
-    QueueId::of(&event("a", 0), HANDLER)
+    QueueId::new(&event("a", 0), HANDLER)
 }
 
 /// 0 means that nothing is done.

@@ -130,7 +130,7 @@ fn stamp_of(point: &GroupedPoint, stage: &Stage, shift: Duration, context: &Cont
     if stage.policy.role.is_first {
         context.written.expect("no node holds points before the first stage")
     } else {
-        Stamp::of_computed(&point.point, shift)
+        Stamp::for_computed(&point.point, shift)
     }
 }
 
@@ -149,7 +149,7 @@ fn offer_any(
     let stage = slots[0].stage(input);
     let (group, stamp) = match message {
         MessageRef::Point(point) => (&point.group, Some(stamp_of(point, stage, shift, context))),
-        MessageRef::Batch(batch) => (&batch.group, Some(Stamp::of_batch(batch, shift))),
+        MessageRef::Batch(batch) => (&batch.group, Some(Stamp::for_batch(batch, shift))),
         MessageRef::Barrier(group, _) | MessageRef::DeleteGroup(group) => (group, None),
     };
     let everything = stage.policy.role.merges_groups.then(Group::none);

@@ -218,8 +218,10 @@ impl Alert {
     pub(crate) fn options(&self) -> AlertOptions {
         let by_level = |lambdas: &[Option<Lambda>; 3]| {
             let all = Level::ALL[1..].iter().zip(lambdas).rev();
-            all.filter_map(|(level, lambda)| Some((*level, Condition::of(lambda.as_ref()?))))
-                .collect()
+            all.filter_map(|(level, lambda)| {
+                Some((*level, Condition::from_lambda(lambda.as_ref()?)))
+            })
+            .collect()
         };
         AlertOptions {
             conditions: by_level(&self.conditions),
@@ -265,7 +267,7 @@ impl Alert {
     /// condition keeps its state over an edit if its hash stays the same.
     pub(crate) fn function_calls(&self) -> Vec<Option<u64>> {
         let lambdas = self.conditions.iter().chain(&self.resets);
-        lambdas.map(|lambda| lambda.as_ref().map(fingerprint::of_calls)).collect()
+        lambdas.map(|lambda| lambda.as_ref().map(fingerprint::hash_calls)).collect()
     }
 
     fn new() -> Self {

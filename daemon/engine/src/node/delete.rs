@@ -57,7 +57,7 @@ impl DeleteNode {
         let without = || {
             let mut dimensions = group.dimensions().clone();
             dimensions.tags.retain(|tag| !is_deleted(tag));
-            Group::of(&dimensions, &group.name().cloned().unwrap_or_default(), group.tags())
+            Group::new(&dimensions, &group.name().cloned().unwrap_or_default(), group.tags())
         };
         self.groups.entry(group, without).clone()
     }

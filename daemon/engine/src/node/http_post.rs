@@ -148,7 +148,11 @@ impl RunningNode for HttpPostNode {
 
     fn point(&mut self, point: &GroupedPoint, out: &mut Out<'_>) {
         self.groups.entry(&point.group, || ());
-        self.send(Message::Point(point.clone()), || alert::SeriesRow::of_point(&point.point), out);
+        self.send(
+            Message::Point(point.clone()),
+            || alert::SeriesRow::from_point(&point.point),
+            out,
+        );
     }
 
     fn batch(&mut self, batch: &Batch, out: &mut Out<'_>) {
@@ -157,7 +161,7 @@ impl RunningNode for HttpPostNode {
             out.batch(batch);
             return;
         }
-        self.send(Message::Batch(batch.clone()), || alert::SeriesRow::of_batch(batch), out);
+        self.send(Message::Batch(batch.clone()), || alert::SeriesRow::from_batch(batch), out);
     }
 
     fn delete_group(&mut self, group: &Group, out: &mut Out<'_>) {

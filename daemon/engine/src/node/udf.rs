@@ -36,7 +36,7 @@ impl UdfCall {
         let error = format!("unexpected number of args to {name}, got {got} expected {expected}");
         ensure(got == expected, error)?;
         let convert = |(value, expected): (&tick::Value, &OptionType)| {
-            let got = match OptionValue::of(value) {
+            let got = match OptionValue::from_value(value) {
                 Some(value) if value.kind() == *expected => return Ok(value),
                 Some(value) => value.kind().to_string(),
                 None => value.type_name().to_owned(),

@@ -163,7 +163,7 @@ impl UnionNode {
         if group.name().is_none() || self.rename.is_empty() {
             return group.clone();
         }
-        Group::of(group.dimensions(), &self.rename, group.tags())
+        Group::new(group.dimensions(), &self.rename, group.tags())
     }
 }
 

@@ -22,22 +22,26 @@ codec!(Stamp { series, time, fingerprint });
 impl Stamp {
     /// For a point as it was written. Nodes may since have made it look like another one.
     #[inline]
-    pub(crate) fn of_written(point: &Point) -> Self {
-        Self { series: SeriesKey::of(point), time: point.time, fingerprint: point.fingerprint() }
+    pub(crate) fn for_written(point: &Point) -> Self {
+        Self {
+            series: SeriesKey::from_point(point),
+            time: point.time,
+            fingerprint: point.fingerprint(),
+        }
     }
 
     /// For a result of earlier nodes, which have moved its time forward by up to `lead`.
-    pub(crate) fn of_computed(point: &Point, lead: Duration) -> Self {
-        Self { series: SeriesKey::of(point), time: point.time.minus(lead), fingerprint: 0 }
+    pub(crate) fn for_computed(point: &Point, lead: Duration) -> Self {
+        Self { series: SeriesKey::from_point(point), time: point.time.minus(lead), fingerprint: 0 }
     }
 
     /// The batches of a group count as one series.
-    pub(crate) fn of_batch(batch: &Batch, lead: Duration) -> Self {
+    pub(crate) fn for_batch(batch: &Batch, lead: Duration) -> Self {
         let series = SeriesKey::from_bits(batch.group.key_hash());
         Self { series, time: batch.tmax.minus(lead), fingerprint: 0 }
     }
 
-    pub(super) fn of_signal(time: Time) -> Self {
+    pub(super) fn for_signal(time: Time) -> Self {
         Self { series: SeriesKey::from_bits(0), time, fingerprint: 0 }
     }
 }

@@ -59,7 +59,7 @@ pub struct Condition {
 }
 
 impl Condition {
-    pub(crate) fn of(lambda: &Lambda) -> Self {
+    pub(crate) fn from_lambda(lambda: &Lambda) -> Self {
         Self { lambda: lambda.clone(), text: describe_condition(lambda) }
     }
 
@@ -95,7 +95,7 @@ impl Plan {
             kind: node.kind.signature.name,
             line: node.pos.line,
             source: node.get::<FromDefinition>().map(|from| from.filter.clone()),
-            filter: condition_of(node).map(Condition::of),
+            filter: condition_of(node).map(Condition::from_lambda),
             remembers: self.remembers(node),
             sets_tags: node.calls.sets_tags,
         }

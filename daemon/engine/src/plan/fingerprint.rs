@@ -33,7 +33,7 @@ pub(crate) struct Calls {
 impl Calls {
     /// Adds the chain call or a property call.
     pub(super) fn add(&mut self, name: &str, args: &[Value]) {
-        let call = hash((name, args.iter().map(of_value).collect::<Vec<_>>())) as u32;
+        let call = hash((name, args.iter().map(hash_value).collect::<Vec<_>>())) as u32;
         self.all = self.all.wrapping_add(call);
         let mut group_by = |part: u32| {
             self.grouping = Some(self.grouping.unwrap_or(0).wrapping_add(part));
@@ -41,7 +41,7 @@ impl Calls {
         match name {
             "groupBy" => {
                 let tags = args.iter().filter(|arg| matches!(arg, Value::String(_) | Value::Star));
-                group_by(tags.map(of_value).fold(0, u64::wrapping_add) as u32);
+                group_by(tags.map(hash_value).fold(0, u64::wrapping_add) as u32);
             }
             "groupByMeasurement" | "byMeasurement" => group_by(1),
             "info" | "warn" | "crit" => self.conditions = self.conditions.wrapping_add(call),
@@ -66,7 +66,7 @@ struct Fingerprints {
 }
 
 impl Fingerprints {
-    fn of(node: &PlannedNode, inputs: &[Self]) -> Self {
+    fn new(node: &PlannedNode, inputs: &[Self]) -> Self {
         let label = node.kind.label;
         let first = inputs.first().copied().unwrap_or_default();
         // An alert only passes data on, so its conditions and handlers do not count. Nor does the
@@ -107,7 +107,7 @@ impl Plan {
         let mut all: Vec<Fingerprints> = Vec::with_capacity(self.nodes.len());
         for node in &*self.nodes {
             let inputs: Vec<_> = node.inputs.iter().map(|id| all[*id]).collect();
-            all.push(Fingerprints::of(node, &inputs));
+            all.push(Fingerprints::new(node, &inputs));
         }
         all
     }
@@ -201,18 +201,18 @@ fn hash(value: impl Hash) -> u64 {
     xxhash_rust::xxh3::xxh3_64(&hasher.finish().to_le_bytes())
 }
 
-fn of_value(value: &Value) -> u64 {
+fn hash_value(value: &Value) -> u64 {
     match value {
-        Value::Lambda(lambda) => of_expression(&lambda.expr),
+        Value::Lambda(lambda) => hash_expression(&lambda.expr),
         Value::Regex(pattern) => hash(pattern.source()),
-        Value::List(items) => hash(items.iter().map(of_value).collect::<Vec<_>>()),
+        Value::List(items) => hash(items.iter().map(hash_value).collect::<Vec<_>>()),
         // A node is an input, and inputs are fingerprinted separately.
         Value::Node(_) => 0,
         plain => hash(format!("{plain:?}")),
     }
 }
 
-fn of_expression(expr: &Expr) -> u64 {
+fn hash_expression(expr: &Expr) -> u64 {
     let part = |expr: &Expr| {
         let content = match &expr.kind {
             ExprKind::Lambda(_) => return None,
@@ -235,7 +235,7 @@ fn of_expression(expr: &Expr) -> u64 {
 
 /// Equal for lambdas that call the same functions with the same arguments, so that their states
 /// mean the same.
-pub(crate) fn of_calls(lambda: &Lambda) -> u64 {
+pub(crate) fn hash_calls(lambda: &Lambda) -> u64 {
     let calls = lambda.expr.walk().filter(|expr| matches!(expr.kind, ExprKind::Call(_)));
-    hash(calls.map(of_expression).collect::<Vec<_>>())
+    hash(calls.map(hash_expression).collect::<Vec<_>>())
 }

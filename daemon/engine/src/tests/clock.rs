@@ -20,7 +20,7 @@ const fn at(second: i64) -> Time {
 fn start(script: &str) -> Bench {
     let task_type = if script.starts_with("batch") { TaskType::Batch } else { TaskType::Stream };
     let plan = plan_of(task_type, script, &BTreeMap::new()).expect("a plan");
-    let mut bench = Bench::of(&plan, &settings()).expect("starts");
+    let mut bench = Bench::from_plan(&plan, &settings()).expect("starts");
     bench.clock = at(START);
     bench
 }

@@ -114,7 +114,7 @@ fn an_alert_of_a_query_expires_while_that_has_rows_or_if_it_is_endless_while_tha
                |alert().crit(lambda: {condition}).stateChangesOnly().expire(6m).topic('t')"#
         );
         let plan = plan_of(TaskType::Batch, &script, &BTreeMap::new()).expect(&script);
-        let mut bench = Bench::of(&plan, &settings()).expect(&script);
+        let mut bench = Bench::from_plan(&plan, &settings()).expect(&script);
         let step = |(minute, found): (i64, char)| {
             let time = Time(minute * MINUTE);
             let rows = |value: f64| {

@@ -57,7 +57,7 @@ impl Library {
             rule.pass_until(time);
             rule.task.handle_points(time, &points, &Nowhere);
             for point in &points {
-                rule.task.seen.add(SeriesKey::of(point), time, time);
+                rule.task.seen.add(SeriesKey::from_point(point), time, time);
             }
             rule.drain();
         }

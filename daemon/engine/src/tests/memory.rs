@@ -181,7 +181,7 @@ fn a_query_does_not_fill_more_rows_than_fit() {
     let fields = [("v".into(), Value::Float(1.0))].into_iter().collect();
     let points = vec![BatchPoint { fields, tags: Tags::empty(), time: Time(0) }];
     let answers = [vec![Series { name: "m".into(), tags: Tags::empty(), points }], Vec::new()];
-    check_refused(Bench::of(&plan, &limited()).expect("starts"), script, |bench| {
+    check_refused(Bench::from_plan(&plan, &limited()).expect("starts"), script, |bench| {
         let mut now = Time(0);
         for series in answers {
             while bench.open.is_empty() {

@@ -268,7 +268,7 @@ fn http_post_renders_its_url_and_the_endpoints_row_template() {
     );
     let row = "{{ .Name }}{{ jsonCompact .Tags }}{{ range .Values }} {{ .time }} {{ .v }} {{ .w }}{{ end }}";
     let keys = [("endpoint", "e"), ("url", "http://s/e"), ("row-template", row)];
-    let endpoint = Options::of_section(keys.map(|(key, text)| (key, text.into())).into());
+    let endpoint = Options::for_section(keys.map(|(key, text)| (key, text.into())).into());
     let sections = Arc::new(Sections::new([("httppost", vec![endpoint])].into()));
     let settings = crate::Settings { sections, ..super::settings() };
     let script = "stream|from()|httpPost().endpoint('e').header('X-A', 'b').timeout(3s)";

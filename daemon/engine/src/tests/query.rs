@@ -10,7 +10,7 @@ use super::{Bench, Nowhere, plan_of, settings};
 use crate::{Answer, Outage, Series, Settings, Task, TaskInput, World};
 
 fn start(script: &str, settings: &Settings) -> Result<Bench, String> {
-    Bench::of(&plan_of(TaskType::Batch, script, &BTreeMap::new())?, settings)
+    Bench::from_plan(&plan_of(TaskType::Batch, script, &BTreeMap::new())?, settings)
 }
 
 fn time(text: &str) -> Time {
@@ -230,7 +230,7 @@ fn in_a_replay_the_task_is_given_its_batches() {
     let batch = series[0].clone().into_batch(&dimensions, time("01:49:00"));
     // Recordings need no InfluxDB.
     let settings = Settings { replay: Some("again".into()), influxdbs: [].into(), ..settings() };
-    let mut bench = Bench::of(&plan, &settings).expect("it starts");
+    let mut bench = Bench::from_plan(&plan, &settings).expect("it starts");
     assert_eq!((bench.task.queries(), bench.task.poll_timeout()), (2, None));
     for query in 0..3 {
         bench.task.handle_batch(time("01:49:00"), query, &batch, &Nowhere);

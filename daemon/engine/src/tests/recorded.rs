@@ -137,7 +137,7 @@ fn check(case: &Json, lateness: Duration, between: fn(&mut Bench)) -> Result<Str
     let built = kind.and_then(|kind| {
         plan_of(kind, &script, &BTreeMap::new()).map_err(|e| format!("invalid TICKscript: {e}"))
     });
-    let bench = built.and_then(|plan| Bench::of(&plan, &settings));
+    let bench = built.and_then(|plan| Bench::from_plan(&plan, &settings));
     let mut bench = match bench {
         Err(error) if is_told(&want_error, &error) => return Ok(String::new()),
         Err(error) => return Err(format!("define: want {want_error:?}, have {error:?}")),

@@ -29,7 +29,7 @@ impl Bench {
         for n in numbers {
             let point = point(&format!("m,{prefix}{n} v=0 {}", time.0));
             self.point(point.clone());
-            self.task.seen.add(SeriesKey::of(&point), time, self.clock);
+            self.task.seen.add(SeriesKey::from_point(&point), time, self.clock);
         }
     }
 
@@ -81,7 +81,7 @@ fn a_burst_is_refused_and_known_hosts_are_still_watched() {
 #[test]
 fn a_task_within_its_share_refuses_nothing() {
     let mut large = start(ALERT);
-    let mut small = Bench::of(&large.plan, &large.settings).expect("starts");
+    let mut small = Bench::from_plan(&large.plan, &large.settings).expect("starts");
     large.burst();
     assert!(small.alerts_for("new"));
     let budget = large.settings.budget.clone();

@@ -172,7 +172,7 @@ fn the_latest_query_that_a_planned_restart_missed_is_made_up() {
         (SnapshotOrigin::Peer, 12, 10),
         (SnapshotOrigin::Crash, 12, 20),
     ] {
-        let mut bench = Bench::of(&plan, &settings()).expect("starts");
+        let mut bench = Bench::from_plan(&plan, &settings()).expect("starts");
         at(&mut bench, 1, &[]);
         bench.task.suspend(bench.clock, &Nowhere);
         let snapshot = bench.snapshot();

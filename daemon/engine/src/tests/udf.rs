@@ -79,7 +79,7 @@ fn what_an_agent_gives_back_goes_on_and_the_end_waits_for_it() {
     assert_eq!((&*spec.node, &*spec.function), ("scale2", "scale"));
     assert_eq!(spec.options, [("factor".into(), vec![OptionValue::Double(2.0)])]);
 
-    let mut bench = Bench::of(&plan, &settings()).expect("starts");
+    let mut bench = Bench::from_plan(&plan, &settings()).expect("starts");
     bench.write(&["m v=1 1", "m v=2 2"]);
     assert_eq!(bench.sent.len(), 2);
     assert_eq!(bench.text(), "", "nothing passes by itself");

@@ -121,7 +121,7 @@ impl Gossip {
     }
 
     fn send_notice(&mut self, now: Duration, from: SocketAddr, to: MemberId, refusal: Refusal) {
-        let Some(notice) = Notice::of(refusal) else { return };
+        let Some(notice) = Notice::for_refusal(refusal) else { return };
         let recent = self.noticed.get(&to).is_some_and(|at| now < *at + NOTICE_INTERVAL);
         let full = self.noticed.len() >= MAX_NOTICES && !self.noticed.contains_key(&to);
         if recent || full {
@@ -153,7 +153,7 @@ impl Gossip {
 
 impl Notice {
     /// Returns the notice for a refusal, if the sender can act on it.
-    pub(super) fn of(refusal: Refusal) -> Option<Self> {
+    pub(super) fn for_refusal(refusal: Refusal) -> Option<Self> {
         match refusal {
             Refusal::Removed { epoch } => Some(Self::Removed { epoch }),
             Refusal::OldBoot { known } => Some(Self::OldBoot { known }),

@@ -48,7 +48,7 @@ impl Gossip {
             Ok(()) => false,
             Err(Refusal::UnknownSender) => true,
             Err(refusal) => {
-                let notice = Notice::of(refusal).ok_or(refusal)?;
+                let notice = Notice::for_refusal(refusal).ok_or(refusal)?;
                 self.refuse(now, from, refusal);
                 return Ok(self.envelope.wrap(PacketKind::Notice, &encode(&(sender, notice))));
             }

@@ -46,7 +46,7 @@ pub enum OpenError {
 
 impl OpenError {
     /// Tells a database that is damaged from one that is intact, but cannot be used here.
-    pub(super) fn of_database(path: &Path, error: DatabaseError) -> Self {
+    pub(super) fn from_database(path: &Path, error: DatabaseError) -> Self {
         let path = path.to_owned();
         match error {
             DatabaseError::TooNew { version } => Self::TooNew { path, version },
@@ -110,7 +110,7 @@ pub struct FileError {
 
 impl FileError {
     /// For `map_err`.
-    pub fn of(action: &'static str, path: &Path) -> impl Fn(io::Error) -> Self {
+    pub fn wrap(action: &'static str, path: &Path) -> impl Fn(io::Error) -> Self {
         move |source| Self { action, path: path.to_owned(), source }
     }
 }
@@ -154,7 +154,7 @@ mod tests {
             (ErrorKind::UnexpectedEof, REBUILD),
         ] {
             let error = DatabaseError::from(redb::Error::Io(kind.into()));
-            let text = OpenError::of_database(Path::new("/data/k.redb"), error).to_string();
+            let text = OpenError::from_database(Path::new("/data/k.redb"), error).to_string();
             assert!(text.contains(advice), "{text}");
             assert_eq!(text.contains("backup"), advice == REBUILD, "{text}");
         }

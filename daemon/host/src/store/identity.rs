@@ -118,11 +118,11 @@ impl IdentityFiles {
 
     fn read_text(&self, name: &str) -> Result<Option<String>> {
         let path = self.dir.join(name);
-        Ok(read_if_there(&path, READ_LIMIT).map_err(FileError::of("read", &path))?)
+        Ok(read_if_there(&path, READ_LIMIT).map_err(FileError::wrap("read", &path))?)
     }
 
     fn write_text(&self, name: &str, text: &str) -> Result<()> {
         let path = self.dir.join(name);
-        Ok(write_whole(&path, text.as_bytes()).map_err(FileError::of("write", &path))?)
+        Ok(write_whole(&path, text.as_bytes()).map_err(FileError::wrap("write", &path))?)
     }
 }

@@ -102,7 +102,7 @@ impl Journal {
         segment_bytes: u64,
         replay: &mut dyn FnMut(Position, u8, &[u8]),
     ) -> Result<Self, OpenJournalError> {
-        let io = FileError::of("create the journal in", dir);
+        let io = FileError::wrap("create the journal in", dir);
         if !dir.is_dir() {
             super::file_permissions::create_dir(dir).map_err(&io)?;
             dir.parent().map_or(Ok(()), segment::sync_dir).map_err(io)?;
@@ -216,7 +216,7 @@ impl Journal {
     pub fn oldest(&self) -> Result<Option<(SegmentId, Vec<Record>)>, JournalError> {
         let Some(id) = self.sealed().first().copied() else { return Ok(None) };
         let path = segment::path(&self.dir, id);
-        let bytes = std::fs::read(&path).map_err(FileError::of("read", &path))?;
+        let bytes = std::fs::read(&path).map_err(FileError::wrap("read", &path))?;
         let mut records = Vec::new();
         format::scan(&bytes, &mut |_, kind, record| records.push((kind, record.to_vec())))
             .map_err(|damage| JournalError::Damaged { file: path, damage })?;
@@ -229,7 +229,7 @@ impl Journal {
         let mut segments = self.lock();
         while let Some(first) = segments.droppable().filter(|first| *first <= id) {
             let path = segment::path(&self.dir, first);
-            std::fs::remove_file(&path).map_err(FileError::of("delete", &path))?;
+            std::fs::remove_file(&path).map_err(FileError::wrap("delete", &path))?;
             segments.sealed.pop_front();
             range::save(&self.dir, &segments);
         }

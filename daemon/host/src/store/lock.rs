@@ -14,7 +14,7 @@ const NAME: &str = "lock";
 /// Locks the directory until the returned file is closed or the process ends.
 pub(super) fn lock(dir: &Path) -> Result<File, OpenError> {
     let path = dir.join(NAME);
-    let failed = FileError::of("lock", &path);
+    let failed = FileError::wrap("lock", &path);
     let mut options = OpenOptions::new();
     options.read(true).write(true).create(true).truncate(false).mode(FILE_MODE);
     let mut file = options.open(&path).map_err(&failed)?;

@@ -38,7 +38,7 @@ impl Store {
     ) -> Result<Self, OpenError> {
         match file_permissions::create_dir(data_dir) {
             Err(e) if e.kind() == io::ErrorKind::AlreadyExists => {}
-            other => other.map_err(FileError::of("create the data directory", data_dir))?,
+            other => other.map_err(FileError::wrap("create the data directory", data_dir))?,
         }
         let lock = lock(data_dir)?;
         let identity = IdentityFiles::new(data_dir);
@@ -51,7 +51,7 @@ impl Store {
                  cluster, the definitions come back from the other members"
             );
         }
-        let database = Database::open(path).map_err(|e| OpenError::of_database(path, e))?;
+        let database = Database::open(path).map_err(|e| OpenError::from_database(path, e))?;
 
         let dir = data_dir.join("journal");
         if !dir.exists() && identity.were_written() && !database.is_backup()? {
@@ -164,7 +164,7 @@ fn open_journal(
     if database.is_backup()? {
         // The journal belongs to the database that the backup has replaced.
         if had_journal {
-            std::fs::remove_dir_all(dir).map_err(FileError::of("delete the journal in", dir))?;
+            std::fs::remove_dir_all(dir).map_err(FileError::wrap("delete the journal in", dir))?;
         }
     } else if !had_journal && database.journal_position()? > 0 {
         // Moving the whole journal away is allowed, as the errors suggest.

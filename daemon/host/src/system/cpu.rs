@@ -6,12 +6,12 @@ use rustix::time::{ClockId, clock_gettime};
 
 pub use super::os::available_cores as allowed_cores;
 
-pub fn of_process() -> Duration {
+pub fn process_time() -> Duration {
     read(ClockId::ProcessCPUTime)
 }
 
 /// The CPU time of the calling thread. This is a system call, which takes about a microsecond.
-pub fn of_thread() -> Duration {
+pub fn thread_time() -> Duration {
     read(ClockId::ThreadCPUTime)
 }
 

@@ -272,7 +272,7 @@ impl<S: Subscriber + for<'a> LookupSpan<'a>> Layer<S> for Log {
 
     fn on_new_span(&self, attributes: &Attributes<'_>, id: &Id, context: Context<'_, S>) {
         let span = context.span(id).expect("the registry has just created it");
-        span.extensions_mut().insert(Fields::of_span(attributes));
+        span.extensions_mut().insert(Fields::from_span(attributes));
     }
 
     fn on_event(&self, event: &Event<'_>, context: Context<'_, S>) {
@@ -280,7 +280,7 @@ impl<S: Subscriber + for<'a> LookupSpan<'a>> Layer<S> for Log {
         let now = model::Time(i64::try_from(now.as_nanos()).unwrap_or(i64::MAX));
         let span = context.event_span(event);
         let inherited = span.and_then(|span| span.extensions().get::<Fields>().cloned());
-        let line = Line::of(event, inherited.unwrap_or_default());
+        let line = Line::from_event(event, inherited.unwrap_or_default());
         if self.shared.followers.is_active() {
             let has_followers = self.shared.followers.give(&line, now);
             if !has_followers {

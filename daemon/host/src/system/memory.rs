@@ -34,10 +34,10 @@ pub enum Share {
 
 impl Share {
     pub fn bytes(self) -> usize {
-        self.of(allowed())
+        self.bytes_within(allowed())
     }
 
-    fn of(self, allowed: usize) -> usize {
+    fn bytes_within(self, allowed: usize) -> usize {
         let divisor = match self {
             Self::State | Self::Requests if allowed < SMALL_BYTES => 4,
             Self::State => 2,
@@ -69,7 +69,7 @@ mod tests {
         let shares =
             [State, WaitingPoints, Caches, WriteLog, Connections, Requests, Responses, Output];
         for allowed in [128 << 20, 511 << 20, 512 << 20, 8 << 30] {
-            let shared: usize = shares.iter().map(|share| share.of(allowed)).sum();
+            let shared: usize = shares.iter().map(|share| share.bytes_within(allowed)).sum();
             assert!(shared + (24 << 20) <= allowed, "{shared} of {allowed}");
         }
     }

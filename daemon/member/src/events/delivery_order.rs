@@ -245,12 +245,12 @@ impl DeliveryOrder {
     }
 
     /// The members that are up, in the hash order of a topic.
-    pub(crate) fn of_topic(&self, topic: &str) -> Vec<MemberId> {
+    pub(crate) fn for_topic(&self, topic: &str) -> Vec<MemberId> {
         order(topic, self.members.keys().copied())
     }
 
     pub(crate) fn first_ready(&self, topic: &str) -> Option<MemberId> {
-        self.of_topic(topic).into_iter().find(|id| self.members[id])
+        self.for_topic(topic).into_iter().find(|id| self.members[id])
     }
 
     /// True if this member's states and reports are fit to decide that a message of a group is due.
@@ -352,7 +352,7 @@ impl Cluster for DeliveryOrder {
         if event.forced.is_some() || event.group.is_some() {
             // The task of a forced recovery is changing, so members would not agree on who runs it.
             // The message of a group comes from many tasks.
-            let mut order = self.of_topic(&event.topic);
+            let mut order = self.for_topic(&event.topic);
             order.sort_by_key(|id| !self.members[id]);
             return order;
         }
@@ -371,7 +371,7 @@ impl Cluster for DeliveryOrder {
         };
 
         // The sort is stable, so members of the same rank stay in the topic's hash order.
-        let mut order = self.of_topic(&event.topic);
+        let mut order = self.for_topic(&event.topic);
         order.retain(|id| rank(id).is_some());
         order.sort_by_key(rank);
         order
@@ -487,7 +487,7 @@ mod tests {
         let mut order = DeliveryOrder::new(member_id(0), true, Now::default());
         order.members.insert(member_id(1), true);
         let mut event = event("cpu", "a", 1);
-        Arc::make_mut(&mut event.body).source = alert::Source::of_node(Some("r1"), "t", "alert2");
+        Arc::make_mut(&mut event.body).source = alert::Source::for_node(Some("r1"), "t", "alert2");
         assert_eq!(order.order(&event), [member_id(0)]);
         assert_eq!(order.audience(&event), [member_id(0)]);
     }

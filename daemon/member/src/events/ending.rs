@@ -70,7 +70,7 @@ impl Events {
         let time = self.now.wall;
         let body = Body {
             id: alert.id.clone(),
-            details: Details::of_text(Str::default()),
+            details: Details::from_html(Str::default()),
             message: Str::default(),
             time,
             duration: time.since(alert.since),

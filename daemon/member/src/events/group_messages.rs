@@ -281,7 +281,7 @@ impl GroupMessages {
             }
             End::Delivered => {
                 let key =
-                    GroupKey::of(&handler.topic, &handler.handler, &ended.message.event.body.id);
+                    GroupKey::new(&handler.topic, &handler.handler, &ended.message.event.body.id);
                 let after_last = self.reporter.report(key).map(|last| last.at.plus(Duration(1)));
                 let mut report = ended.message.report(after_last.unwrap_or_default().max(now));
                 report.add_sender(me, report.at);

@@ -54,7 +54,7 @@ impl Events {
     /// Records an event raised here, with its first state at each handler.
     pub(super) fn record_raised(&mut self, event: &Event, mut deliveries: Vec<DeliveryRecord>) {
         let internal =
-            self.handlers.of_topic(&event.topic).filter(|handler| handler.action().is_internal());
+            self.handlers.for_topic(&event.topic).filter(|handler| handler.action().is_internal());
         for handler in internal.filter(|handler| handler.takes(event)) {
             let record = self.new_record(event, handler.name().handler, DeliveryState::Published);
             deliveries
@@ -80,7 +80,7 @@ impl Events {
             self.waiting.add(name, event);
             return None;
         }
-        let key = GroupKey::of(&name.topic, &name.handler, &event.body.id);
+        let key = GroupKey::new(&name.topic, &name.handler, &event.body.id);
         let report = self.group_messages.reporter().report(key)?;
         let is_listed = report.alert(&event.body.id)?.position == event.body.position;
         self.second_hand_record(event, report).filter(|_| is_listed)
@@ -119,7 +119,7 @@ impl Events {
 
     /// The first state of an event at a handler that matches it.
     pub(super) fn matched_record(&self, event: &Event, handler: Str) -> DeliveryRecord {
-        let is_done = event.body.position <= self.dedup.done(QueueId::of(event, &handler));
+        let is_done = event.body.position <= self.dedup.done(QueueId::new(event, &handler));
         let (state, reason) = match self.order.silenced_until(event) {
             _ if is_done => (DeliveryState::Done, String::new()),
             Some(end) => (DeliveryState::Silenced, format!("until {end}")),

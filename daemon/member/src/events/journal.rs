@@ -138,7 +138,7 @@ impl Events {
         let is_needed = match Record::decode(bytes).ok()? {
             Record::Event { event, mut handlers, is_state } => {
                 handlers.retain(|handler| self.dedup.is_waiting(&event, handler));
-                let version = StateVersion::of(&event);
+                let version = StateVersion::from_event(&event);
                 let is_state = is_state && is_current(&event.topic, &event.body.id, version);
                 let is_needed = is_state || !handlers.is_empty();
                 return is_needed.then(|| encode(&Record::Event { event, handlers, is_state }));

@@ -36,7 +36,7 @@ impl Events {
             && own.level < theirs.state.level
         {
             // Members have raised different levels for the same data. Receivers may have either.
-            self.send_as_latest(Event::of_state(own.topic, own.id, position, theirs.state));
+            self.send_as_latest(Event::from_state(own.topic, own.id, position, theirs.state));
         } else {
             self.merge_state(theirs);
         }

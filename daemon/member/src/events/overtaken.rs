@@ -83,7 +83,7 @@ impl Events {
         if self.order.is_alone() || !self.order.is_deduplicated(event) {
             return;
         }
-        let queue = QueueId::of(event, handler);
+        let queue = QueueId::new(event, handler);
         // A member that has sent this event, too, may have sent the next one already.
         let is_duplicate = self.dedup.done(queue) == event.body.position;
         // A slow member keeps its turn if it has only one peer, and hears late what that peer has
@@ -142,10 +142,10 @@ impl Events {
         if origin.source != old.body.source || origin.version == old.version || is_quiet {
             return;
         }
-        let mut repeat = Event::of_state(old.topic.clone(), id.clone(), position, state);
-        let new_queue = QueueId::of(&repeat, handler);
+        let mut repeat = Event::from_state(old.topic.clone(), id.clone(), position, state);
+        let new_queue = QueueId::new(&repeat, handler);
         let is_empty = |queue| self.dedup.waiting_in(queue).next().is_none();
-        let is_last = is_empty(QueueId::of(old, handler)) && is_empty(new_queue);
+        let is_last = is_empty(QueueId::new(old, handler)) && is_empty(new_queue);
         let done = self.dedup.done(new_queue);
         if is_last && position <= done {
             repeat.previous = old.body.level;
@@ -161,11 +161,11 @@ impl Events {
         let forgotten = || (level == Level::Ok).then(|| ok_without_texts(position, old.origin()));
         let state = self.states.topics().stored(&old.topic, id).or_else(forgotten)?;
         let is_quiet = level == Level::Ok && state.origin.no_recoveries;
-        let queue = QueueId::of(old, handler);
+        let queue = QueueId::new(old, handler);
         let done = self.dedup.done(queue);
-        let repeat = Event::of_state(old.topic.clone(), id.clone(), done.next(done.time), state);
+        let repeat = Event::from_state(old.topic.clone(), id.clone(), done.next(done.time), state);
         let is_needed =
-            level != old.body.level && !is_quiet && QueueId::of(&repeat, handler) == queue;
+            level != old.body.level && !is_quiet && QueueId::new(&repeat, handler) == queue;
         is_needed.then_some(Event { previous: old.body.level, ..repeat })
     }
 }

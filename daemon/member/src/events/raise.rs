@@ -94,7 +94,7 @@ impl Events {
     }
 
     pub(super) fn queues_of(&self, event: &Event) -> impl Iterator<Item = QueueId> {
-        self.handlers.external(&event.topic).map(|(handler, _)| QueueId::of(event, handler))
+        self.handlers.external(&event.topic).map(|(handler, _)| QueueId::new(event, handler))
     }
 
     pub(crate) fn handle_message(&mut self, from: MemberId, message: Message) {

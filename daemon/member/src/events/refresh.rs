@@ -89,7 +89,7 @@ impl Events {
         handler: &str,
         reading: impl FnOnce() -> Arc<Reading>,
     ) {
-        let queue = QueueId::of(alert, handler);
+        let queue = QueueId::new(alert, handler);
         let Some(PendingEvent { event, .. }) = self.dedup.waiting_in(queue).last() else { return };
         let is_silenced = self.order.silenced_until(&event).is_some();
         if let Some(refreshed) = notify::refresh_held(&event, is_silenced, &reading()) {

@@ -119,7 +119,7 @@ impl Events {
             }
             ReporterOutput::Due { key, handler, group } => {
                 let mut event = placeholder(&handler.topic, &group, self.now.wall);
-                let queue = QueueId::of(&event, &handler.handler);
+                let queue = QueueId::new(&event, &handler.handler);
                 // All members count the messages of a group alike.
                 Arc::make_mut(&mut event.body).position = self.dedup.done(queue).next(Time(0));
                 self.dedup.add(
@@ -194,7 +194,7 @@ impl Events {
             self.record_reminder(finished, group);
         }
         let Some(report) = report else { return };
-        let key = GroupKey::of(&finished.handler.topic, &finished.handler.handler, group);
+        let key = GroupKey::new(&finished.handler.topic, &finished.handler.handler, group);
         self.merge_report(report);
         self.effects.push_back(Effect::PushReport(key));
         // A member that lacks these states would end the alerts.
@@ -207,7 +207,7 @@ impl Events {
     /// Takes the report of any member, and drops the message that was due for its group.
     pub(crate) fn merge_report(&mut self, report: Report) {
         let queue =
-            QueueId::of(&placeholder(&report.topic, &report.group, report.at), &report.handler);
+            QueueId::new(&placeholder(&report.topic, &report.group, report.at), &report.handler);
         let was_queued = self.group_messages.is_queued(queue);
         let Some(merged) = self.group_messages.merge_report(self.now.wall, queue, report) else {
             return;
@@ -235,7 +235,7 @@ impl Events {
 
     /// Replaces the offer of a placeholder: `to` gets the states that make the message due.
     pub(super) fn offer_states(&mut self, to: MemberId, event: &Event, handler: &str) {
-        let key = GroupKey::of(&event.topic, handler, &event.body.id);
+        let key = GroupKey::new(&event.topic, handler, &event.body.id);
         let keys = self
             .group_messages
             .reporter()
@@ -262,7 +262,7 @@ impl Events {
 fn placeholder(topic: &Str, group: &str, now: Time) -> Event {
     let body = Body {
         source: Source::Other("notify".into()),
-        ..Body::of_rows(group, "", now, Vec::new())
+        ..Body::from_rows(group, "", now, Vec::new())
     };
     Event { group: Some(Arc::default()), ..Event::new(topic.clone(), Arc::new(body)) }
 }

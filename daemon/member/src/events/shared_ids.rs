@@ -34,7 +34,7 @@ impl SharedIds {
             return;
         }
         let kinds = |topic: &str| {
-            handlers.of_topic(topic).map(|handler| handler.action().kind.name).collect::<Vec<_>>()
+            handlers.for_topic(topic).map(|handler| handler.action().kind.name).collect::<Vec<_>>()
         };
         let mut own_kinds = kinds(&event.topic);
         own_kinds.retain(|kind| notify::keeps_incidents(kind) && AnonymousTopic::is(&event.topic));

@@ -68,7 +68,7 @@ impl States {
     /// True if the event's id has a later state, or one with the same position and another level
     /// or true level.
     pub(super) fn supersedes(&self, event: &Event) -> bool {
-        let new = StateVersion::of(event);
+        let new = StateVersion::from_event(event);
         let known = self.version(&event.topic, &event.body.id);
         known.is_some_and(|known| known != new && known.position >= new.position)
     }
@@ -87,7 +87,7 @@ impl States {
         let StateVersion { position, level, .. } = self.version(topic, id)?;
         let without_texts = || {
             let state = ok_without_texts(position, EventOrigin::default());
-            Arc::new(Event::of_state(topic.clone(), id.clone(), position, state))
+            Arc::new(Event::from_state(topic.clone(), id.clone(), position, state))
         };
         let event = self.topics().last_event(topic, id, position);
         event.or_else(|| (level == Level::Ok).then(without_texts))
@@ -116,7 +116,7 @@ impl States {
         let collected = self.topics.write().collect(event);
         if collected.remembered {
             let event = &collected.event;
-            self.index.put(&event.topic, &event.body.id, StateVersion::of(event));
+            self.index.put(&event.topic, &event.body.id, StateVersion::from_event(event));
         }
         collected
     }

@@ -131,7 +131,7 @@ impl Member {
 
     /// The compiled handlers of a topic, ordered by id.
     pub fn handlers_of(&self, topic: &str) -> impl Iterator<Item = &Arc<Handler>> {
-        self.events.handlers().of_topic(topic)
+        self.events.handlers().for_topic(topic)
     }
 
     /// The definitions of all topic handlers, ordered by topic and id.
@@ -333,7 +333,7 @@ impl Member {
         let idle: BTreeSet<&Str> = topics.names().filter(|t| !pending.contains_key(*t)).collect();
         let total = pending.len() + idle.len();
         let view = |topic: &Str| {
-            let mut owners = self.events.order().of_topic(topic);
+            let mut owners = self.events.order().for_topic(topic);
             if self.config.redundancy > 0 {
                 owners.truncate(self.config.redundancy);
             }

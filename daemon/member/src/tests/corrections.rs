@@ -108,7 +108,7 @@ fn tasks_and_groups_that_share_an_id_do_not_correct_each_other() {
         let mut world = cluster();
         let mut other = alert(1, Warning);
         let body = Arc::make_mut(&mut other.body);
-        body.source = Source::of_node(None, task, "alert2");
+        body.source = Source::for_node(None, task, "alert2");
         body.data.task = task.into();
         body.data.group = group.into();
         raise(&mut world, &ALL, &other);

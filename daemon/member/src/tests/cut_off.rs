@@ -61,7 +61,7 @@ fn tell(world: &mut World, n: usize, message: Message) {
 /// The report that the events up to this time have been sent.
 fn done_until(at: i64) -> Message {
     let newest = event("cpu", "a", at);
-    let queue = QueueId::of(&newest, "h");
+    let queue = QueueId::new(&newest, "h");
     let position = newest.body.position;
     Message::Progress(Progress { queue, position, worker: None, is_passed_on: false })
 }

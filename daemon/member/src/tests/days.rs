@@ -126,7 +126,7 @@ fn share(world: &mut World, key: SpecKey, value: &impl serde::Serialize) {
 
 /// Does nothing if the alert is not firing.
 fn acknowledge(world: &mut World, alert: &Str) {
-    let found = Acknowledgement::of(&world.member(0).topics(), alert, world.now().wall);
+    let found = Acknowledgement::for_alert(&world.member(0).topics(), alert, world.now().wall);
     if let Some(acknowledgement) = found {
         share(world, SpecKey::Acknowledgement { alert: alert.clone() }, &acknowledgement);
     }

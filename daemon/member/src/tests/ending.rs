@@ -19,7 +19,7 @@ fn node(text: &str) -> AlertTopics {
     let (number, rest) = text.split_at(1);
     let named = rest.trim_start_matches('i').trim();
     AlertTopics {
-        source: Source::of_node(None, "t", &format!("alert{number}")),
+        source: Source::for_node(None, "t", &format!("alert{number}")),
         is_anonymous: rest.starts_with('i'),
         named: (!named.is_empty()).then(|| named.into()),
         category: Str::default(),

@@ -119,7 +119,7 @@ fn check_hashes(recording: &mut Recording) {
     states.put(&"cpu".into(), &"a".into(), StateVersion::new(POSITION, Level::Critical, None));
     recording.check_hash("digest of states", states.digest());
 
-    recording.check_hash("queue id", QueueId::of(&event("cpu", "a", 1), "h").0);
+    recording.check_hash("queue id", QueueId::new(&event("cpu", "a", 1), "h").0);
     let order = dedup::order("cpu", (0..8).map(member_id));
     recording.check("delivery order", &order);
 }

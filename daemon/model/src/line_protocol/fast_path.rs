@@ -32,7 +32,7 @@ pub(super) fn read<'a>(
     let Series { name, tags, hash, layout, wanted, .. } = series.find(&text[..space])?;
     // A series begins with the fields that are known for its measurement.
     if layout.is_empty() {
-        layout.clone_from(layouts.of(name));
+        layout.clone_from(layouts.for_measurement(name));
     }
 
     // The fields of an unwanted line are checked, too, but their values are not kept.
@@ -58,7 +58,7 @@ pub(super) fn read<'a>(
                 tags: tags.clone(),
                 fields,
                 time,
-                hashes: Hashes::of_known_series(context.dbrp_hash, *hash),
+                hashes: Hashes::for_known_series(context.dbrp_hash, *hash),
             }));
         }
     }

@@ -65,9 +65,9 @@ impl Interner {
         if key.len() <= MAX_KEY_BYTES && !key.contains(&b'\n') {
             let name = name.clone();
             let tags = tags.clone();
-            let layout = self.layouts.of(&name).clone();
+            let layout = self.layouts.for_measurement(&name).clone();
             let wanted = Decision::default();
-            let hash = hashes::of_series_key(&name, &tags);
+            let hash = hashes::hash_series_key(&name, &tags);
             self.series.insert(Series { key: key.into(), name, tags, hash, layout, wanted });
         }
     }
@@ -110,7 +110,7 @@ impl Default for Layouts {
 }
 
 impl Layouts {
-    pub(super) fn of(&self, measurement: &str) -> &Arc<Layout> {
+    pub(super) fn for_measurement(&self, measurement: &str) -> &Arc<Layout> {
         &self.0[Self::slot(measurement)]
     }
 

@@ -4,10 +4,10 @@ use crate::{Value, parse_int};
 
 /// Powers of ten, by exponent.
 static POWERS: [Power; LONG_DIGITS] = {
-    let mut powers = [Power::of_ten(0); LONG_DIGITS];
+    let mut powers = [Power::from_exponent(0); LONG_DIGITS];
     let mut exponent = 0;
     while exponent < LONG_DIGITS {
-        powers[exponent] = Power::of_ten(exponent as u32);
+        powers[exponent] = Power::from_exponent(exponent as u32);
         exponent += 1;
     }
     powers
@@ -80,7 +80,7 @@ struct Power {
 }
 
 impl Power {
-    const fn of_ten(exponent: u32) -> Self {
+    const fn from_exponent(exponent: u32) -> Self {
         let integer = 10_u64.pow(exponent);
         let shift = integer.leading_zeros();
         let reciprocal = ((1 << 126) / (integer << shift) as u128) as u64;

@@ -226,7 +226,7 @@ impl Incident {
 
     /// Keeps the incidents that the message of a group has reported, if it was composed at `at`.
     /// `incidents` must be oldest first.
-    pub fn of_message(mut incidents: Vec<Self>, group: &str, at: Time) -> Vec<Self> {
+    pub fn reported_by_message(mut incidents: Vec<Self>, group: &str, at: Time) -> Vec<Self> {
         let times = incidents.iter().flat_map(|incident| incident.deliveries_in(group));
         let attempt = at..=at.plus(MAX_ATTEMPT);
         // A reminder has no deliveries of its own.
@@ -345,7 +345,7 @@ impl Incident {
     pub fn to_alert(&self, topic: &str) -> CurrentAlert {
         let AlertRecord { id, level, message, time, task, node, tags, .. } = self.peak();
         let origin = EventOrigin {
-            source: Source::of_node(None, task, node),
+            source: Source::for_node(None, task, node),
             task: task.clone(),
             tags: tags.clone().into_iter().collect(),
             ..EventOrigin::default()

@@ -72,7 +72,7 @@ impl Reporter {
     fn resolver(&self, group: &Group) -> Option<&Deleted> {
         let deleted = self.deleted.get(&group.handler).filter(|_| group.level != Level::Ok)?;
         let has_incident = |other: &Handler| {
-            let key = GroupKey::of(&other.spec().topic, &other.spec().id, &group.id);
+            let key = GroupKey::new(&other.spec().topic, &other.spec().id, &group.id);
             other.shares_receiver_with(&deleted.handler)
                 && self.groups.get(&key).is_some_and(|group| group.level != Level::Ok)
         };

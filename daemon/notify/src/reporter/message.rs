@@ -233,7 +233,7 @@ fn end(state: &Arc<Event>, was_missed: bool) -> Line {
             level => format!("{} is {level}, and no longer belongs here", body.id),
         }
         .into();
-        body.details = Details::of_plain(&body.message);
+        body.details = Details::from_plain_text(&body.message);
         body.level = Level::Ok;
     }
     Line { was_missed, ..Line::new(event, Some(Arc::clone(state))) }
@@ -248,7 +248,7 @@ fn moved(group: &Group, state: &Arc<Event>) -> Line {
     body.message =
         format!("{id} has moved and is {level}: with its new tags, it no longer belongs here")
             .into();
-    body.details = Details::of_plain(&body.message);
+    body.details = Details::from_plain_text(&body.message);
     for (name, value) in group.key.iter().flatten() {
         if body.data.alert_tags().get(name).is_some_and(|new| new != value) {
             body.data.gained_tags = body.data.gained_tags.with(name.clone(), value.clone());
@@ -259,7 +259,7 @@ fn moved(group: &Group, state: &Arc<Event>) -> Line {
 
 /// Stands in for the state of an alert that its topic no longer has.
 fn unknown(now: Time, group: &Group, alert: &ReportedAlert) -> Arc<Event> {
-    let mut body = Body::of_rows(&alert.id, "", now, Vec::new());
+    let mut body = Body::from_rows(&alert.id, "", now, Vec::new());
     body.level = Level::Ok;
     body.message = format!("{} is no longer in its topic", alert.id).into();
     body.position = alert.position;
@@ -307,11 +307,11 @@ fn summary(now: Time, id: &Str, key: &Tags, content: &AlertGroup) -> Body {
     };
     let is_common =
         |(name, value): &&(Str, Str)| bodies().all(|body| body.data.tags.get(name) == Some(value));
-    let mut body = Body::of_rows(id, "", now, Vec::new());
+    let mut body = Body::from_rows(id, "", now, Vec::new());
     body.level = content.level();
     body.duration = duration(now, content);
     let texts: Vec<&str> = bodies().take(DETAILED).map(|body| &*body.message).collect();
-    body.details = Details::of_plain(&texts.join("\n"));
+    body.details = Details::from_plain_text(&texts.join("\n"));
     body.source = first.source.clone();
     body.data.name = common(|body| &body.data.name);
     body.data.task = common(|body| &body.data.task);

@@ -552,7 +552,7 @@ fn a_message_has_the_worst_level_the_common_tags_and_a_stable_id() {
         world.define("h", &format!(r#""notify": {{"group-by": ["rack"], "message": {message}}}"#));
         (0..6).for_each(|n| world.raise(&format!("a{n}"), Level::Warning));
         world.raise("a6", Level::Critical);
-        let key = GroupKey::of("t", "h", "t/h:rack=a");
+        let key = GroupKey::new("t", "h", "t/h:rack=a");
         let event =
             world.with(|reporter, facts| reporter.compose(facts, key)).expect("a message").event;
         assert_eq!((&*event.body.message, event.body.level), (expect, Level::Critical));

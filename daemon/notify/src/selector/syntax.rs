@@ -161,7 +161,7 @@ impl<'a> Parser<'a> {
 
         let mut matcher = Matcher { field, is_negated: false, value };
         if matcher.field == Field::Level {
-            matcher = self.of_level(matcher, begin)?;
+            matcher = self.normalize_level(matcher, begin)?;
         }
         Ok(if operator.starts_with('!') { matcher.negated() } else { matcher })
     }
@@ -213,7 +213,11 @@ impl<'a> Parser<'a> {
     }
 
     /// Checks that a matcher names a level, and writes that in upper case.
-    fn of_level(&self, mut matcher: Matcher, begin: usize) -> Result<Matcher, InvalidMatcher> {
+    fn normalize_level(
+        &self,
+        mut matcher: Matcher,
+        begin: usize,
+    ) -> Result<Matcher, InvalidMatcher> {
         if let Value::Exact(name) = &mut matcher.value {
             name.make_ascii_uppercase();
         }

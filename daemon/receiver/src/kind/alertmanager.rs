@@ -69,7 +69,7 @@ fn alerts_of(c: &Context<'_>) -> Result<Vec<Value>, String> {
         // future.
         let time = time.min(c.now).to_string();
         let mut alert = json!({"labels": labels, "annotations": annotations(body), key: time});
-        if let Some(url) = Page::of(c).alert(body) {
+        if let Some(url) = Page::from_context(c).alert(body) {
             alert["generatorURL"] = url.into();
         }
         alert

@@ -65,7 +65,7 @@ fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
         "description": fit(&c.marked_up_message(escape_markdown), 4096),
         "timestamp": time,
     });
-    if let Some(layout) = Layout::of(c) {
+    if let Some(layout) = Layout::from_context(c) {
         if c.text("embed-title").is_empty() {
             embed["title"] = fit(&escape_markdown(&layout.title), 256).into();
             embed["description"] = layout.body(&Markup::MARKDOWN, 4096).into();

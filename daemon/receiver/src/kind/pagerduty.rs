@@ -69,7 +69,7 @@ mod tests {
         for (text, times, is_cut) in
             [("a", 490_000, false), ("a", 600_000, true), ("\u{1}", 100_000, true)]
         {
-            let details = Details::of_text(text.repeat(times).into());
+            let details = Details::from_html(text.repeat(times).into());
             let event = Event::new("t".into(), Arc::new(Body { details, ..sample::body() }));
             let request = sent_event("pagerduty", json!({}), &section, event);
             assert!(request.len() < 512_000, "{text:?} {times}");

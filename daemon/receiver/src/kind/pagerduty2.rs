@@ -72,7 +72,7 @@ fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
     let rows = if c.result_text().len() > 400_000 { Value::Null } else { c.result() };
     let mut details = json!({"result": rows});
     let mut summary = c.nonempty_message();
-    if let Some(layout) = Layout::of(c) {
+    if let Some(layout) = Layout::from_context(c) {
         links
             .extend(layout.actions.iter().map(|link| json!({"href": link.url, "text": link.text})));
         add_details(&mut details, c, &layout);

@@ -66,7 +66,7 @@ fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
     // api.slack.com/changelog/2018-04-truncating-really-long-messages
     let message = fit(&c.marked_up_message(escape_html), 40_000).into_owned();
     let color = c.by_level(["good", "good", "warning", "danger"]);
-    let (text, attachment) = match Layout::of(c) {
+    let (text, attachment) = match Layout::from_context(c) {
         // Notifications show `text`, so the attachment needs no `fallback` that repeats it.
         Some(layout) => (
             (MRKDWN.bold)(&escape_html(&layout.title)),

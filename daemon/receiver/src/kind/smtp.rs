@@ -117,7 +117,7 @@ fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
         return Err("not sending email, no recipients defined".to_owned());
     }
     let server = c.section;
-    let (subject, html, text) = match Layout::of(c) {
+    let (subject, html, text) = match Layout::from_context(c) {
         Some(layout) => (layout.title.clone(), page(c, &layout), Some(plain_text(layout))),
         None => (c.body().message.to_string(), c.body().details().to_string(), None),
     };

@@ -39,7 +39,7 @@ const TEXT: usize = 6000;
 
 fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
     let url = c.text("channel-url");
-    let (title, text) = match Layout::of(c) {
+    let (title, text) = match Layout::from_context(c) {
         // Teams joins lines unless an empty line separates them.
         Some(layout) => (
             escape_markdown(&layout.title),

@@ -63,7 +63,7 @@ fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
     let mode = c.text("parse-mode");
     // Only a handler's own template can be written for its `parse-mode`.
     let has_own_message = c.event.group.as_ref().is_some_and(|group| group.has_own_message);
-    match (mode, Layout::of(c)) {
+    match (mode, Layout::from_context(c)) {
         (_, Some(layout)) if mode.is_empty() || !has_own_message => {
             body["text"] = layout.whole(&Markup::HTML, 4096).into();
             body["parse_mode"] = "HTML".into();

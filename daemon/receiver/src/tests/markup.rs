@@ -34,7 +34,7 @@ const WITHOUT_MARKUP: &str = "aggregate alerta alertmanager bigpanda exec kafka 
     victorops zenoss";
 
 fn event(message: &str) -> Event {
-    let details = Details::of_plain(message);
+    let details = Details::from_plain_text(message);
     let mut body = Body { id: TAG.into(), message: message.into(), details, ..sample::body() };
     body.data.tags = [("host".into(), TAG.into())].into_iter().collect();
     Event::new("t".into(), Arc::new(body))

@@ -105,7 +105,9 @@ impl Replica {
         let count = rest.partition_point(|point| point.time.min(now.wall) < end).min(limit);
         let task = &mut self.state.task;
         let is_new = |point: &Arc<Point>| {
-            task.seen.lacks(SeriesKey::of(point), point.time).unwrap_or(polled == Polled::Current)
+            task.seen
+                .lacks(SeriesKey::from_point(point), point.time)
+                .unwrap_or(polled == Polled::Current)
         };
         let places: Vec<_> = (0..count).filter(|place| is_new(&rest[*place])).collect();
         let new: Vec<_> = places.iter().map(|place| rest[*place].clone()).collect();
@@ -113,7 +115,7 @@ impl Replica {
         let clock = self.clock.wall;
         let done = if new.is_empty() { 0 } else { task.handle_points(clock, &new, world) };
         for point in &new[..done] {
-            task.seen.add_polled(SeriesKey::of(point), point.time, clock);
+            task.seen.add_polled(SeriesKey::from_point(point), point.time, clock);
         }
         task.seen.is_fed_directly = false;
         self.inbox.advance(places.get(done).copied().unwrap_or(count));
@@ -121,6 +123,6 @@ impl Replica {
 
     /// Sets the clock by the wall clock, which also reaches back to before the process started.
     fn set_clock(&mut self, wall: Time, now: Now) {
-        self.clock = Now { wall, ..Instant::of_wall(wall, now).with_wall(now) };
+        self.clock = Now { wall, ..Instant::from_wall(wall, now).with_wall(now) };
     }
 }

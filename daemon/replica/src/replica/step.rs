@@ -146,7 +146,7 @@ impl Replica {
         // A task that is stopping may have dropped its points.
         let is_running = matches!(self.phase, Phase::Running);
         let due = self.state.task.poll_timeout().filter(|_| is_running)?;
-        Some(Timer { due, at: Instant::of_wall(due, now) })
+        Some(Timer { due, at: Instant::from_wall(due, now) })
     }
 
     /// True if the writes before a timer are done. Otherwise a `deadman` would not count them.
@@ -257,14 +257,15 @@ fn handle_unread(
 ) -> usize {
     let mut skipped = 0;
     if task.seen.expects_copies(now) {
-        let was_read = |point: &&Arc<Point>| task.seen.was_read(SeriesKey::of(point), point.time);
+        let was_read =
+            |point: &&Arc<Point>| task.seen.was_read(SeriesKey::from_point(point), point.time);
         skipped = points.iter().take_while(was_read).count();
         points = &points[skipped..];
         points = &points[..points.iter().take_while(|point| !was_read(point)).count()];
     }
     let done = task.continue_write(now, points, world);
     for point in &points[..done] {
-        task.seen.add(SeriesKey::of(point), point.time, now);
+        task.seen.add(SeriesKey::from_point(point), point.time, now);
     }
     skipped + done
 }

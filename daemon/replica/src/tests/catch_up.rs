@@ -224,7 +224,7 @@ impl Lab {
         let now = self.now().wall.plus(model::Duration(900_000_000));
         let snapshot = self.replica.as_ref().and_then(|replica| replica.snapshot(now));
         let bytes = snapshot.expect("it has a state").encode();
-        let times = SnapshotTimes::of(&bytes).expect("valid");
+        let times = SnapshotTimes::from_snapshot(&bytes).expect("valid");
         StoredSnapshot { bytes: bytes.into(), times, origin }
     }
 

@@ -71,7 +71,7 @@ impl Site {
     fn stop(&mut self) -> StoredSnapshot {
         let (replica, _) = self.member.take().expect("it runs");
         let bytes = replica.snapshot(self.now().wall).expect("it has a state").encode();
-        let times = SnapshotTimes::of(&bytes).expect("valid");
+        let times = SnapshotTimes::from_snapshot(&bytes).expect("valid");
         StoredSnapshot { bytes: bytes.into(), times, origin: SnapshotOrigin::Stop }
     }
 

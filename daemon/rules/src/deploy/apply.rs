@@ -32,7 +32,7 @@ pub async fn apply(
     right: &HostRight,
     dry_run: bool,
 ) -> TaskResult<Applied> {
-    let scope = Scope::of(request, right)?;
+    let scope = Scope::from_request(request, right)?;
     let mut report = Report::default();
 
     let secret = |name: &str| {

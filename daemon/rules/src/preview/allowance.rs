@@ -76,7 +76,7 @@ impl Allowance {
     pub(super) fn enforce(&self, backtests: &[Backtest]) -> Result<(), String> {
         if self.slice_began.get().elapsed() >= SLICE {
             self.check_time()?;
-            let process = Usage::of_process();
+            let process = Usage::for_process();
             if process.percent() >= PROCESS_PERCENT {
                 return Err(format!("the preview stopped because {process} is in use: {ADVICE}"));
             }

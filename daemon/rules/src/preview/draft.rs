@@ -139,7 +139,7 @@ fn evaluate_draft(
         functions: &runner.functions().known(),
         deadman: None,
     };
-    Plan::of_program(program, definition).map_err(|error| error.0.into())
+    Plan::from_program(program, definition).map_err(|error| error.0.into())
 }
 
 fn foreign_database(script: &str, Dbrp { db, rp }: &Dbrp) -> Mistake {

@@ -188,9 +188,9 @@ impl Job {
         let Draft { task, plan } = &self.draft;
         let settings = self.settings(task);
         let tags: Tags = request.tags.clone().into_iter().collect();
-        let timeline = Timeline::of_group(plan, shown, &request.node, tags);
+        let timeline = Timeline::for_group(plan, shown, &request.node, tags);
         let backtest = self.backtest(plan, &settings)?.with_timeline(timeline);
-        let reads = Reads::of([(plan, &*settings.dbrps)]).narrowed(&series(plan, request));
+        let reads = Reads::from_tasks([(plan, &*settings.dbrps)]).narrowed(&series(plan, request));
         let tally = runtime.block_on(self.feed(&reads, vec![backtest]))?.pop();
         Ok(tally.and_then(|tally| tally.timeline).expect("the backtest has a timeline"))
     }

@@ -51,7 +51,7 @@ impl BatchWriter {
     }
 
     pub(super) fn write(&mut self, batch: &Batch) -> io::Result<()> {
-        serde_json::to_writer(&mut self.0, &StoredBatch::of(batch))?;
+        serde_json::to_writer(&mut self.0, &StoredBatch::from_batch(batch))?;
         self.0.write_all(b"\n")
     }
 
@@ -109,7 +109,7 @@ impl BatchReader {
 }
 
 impl StoredBatch {
-    fn of(batch: &Batch) -> Self {
+    fn from_batch(batch: &Batch) -> Self {
         let tags = |tags: &Tags| Some(tags.iter().map(|(k, v)| (k.clone(), v.clone())).collect());
         let point = |point: &BatchPoint| StoredPoint {
             fields: point.fields.iter().map(|(k, v)| (k.to_string(), to_json(v))).collect(),
@@ -130,7 +130,7 @@ impl StoredBatch {
         let group_tags: Tags = self.tags.into_iter().flatten().collect();
         let names = group_tags.iter().map(|(key, _)| key.clone()).collect();
         let group =
-            Group::of(&Dimensions { by_name: self.byname, tags: names }, &self.name, &group_tags);
+            Group::new(&Dimensions { by_name: self.byname, tags: names }, &self.name, &group_tags);
         let mut points = Vec::new();
         for StoredPoint { fields, tags, time } in self.points.unwrap_or_default() {
             let fields =
@@ -180,7 +180,7 @@ mod tests {
         let dimensions = Dimensions { by_name: true, tags: vec!["host".into()] };
         Batch {
             name: "m".into(),
-            group: Group::of(&dimensions, &"m".into(), &tags),
+            group: Group::new(&dimensions, &"m".into(), &tags),
             tmax: Time(tmax),
             points: [point(tmax - 2), point(tmax - 1)].into(),
         }

@@ -86,7 +86,7 @@ pub(super) fn record(
 
 /// False for a point that both a poll and a writer have brought, or two polls.
 fn is_new(point: &model::Point, polled: Option<Polled>, seen: &mut Seen) -> bool {
-    let series = SeriesKey::of(point);
+    let series = SeriesKey::from_point(point);
     match polled {
         Some(Polled::Current) if seen.lacks(series, point.time) != Some(false) => {
             seen.add_polled(series, point.time, clock::now());

@@ -53,11 +53,11 @@ pub struct Usage {
 }
 
 impl Usage {
-    fn of_tasks(bytes: usize, limit: usize) -> Self {
+    fn for_tasks(bytes: usize, limit: usize) -> Self {
         Self { bytes, limit, name: "[task] memory-limit" }
     }
 
-    pub fn of_process() -> Self {
+    pub fn for_process() -> Self {
         Self { bytes: memory::anonymous(), limit: memory::allowed(), name: "the member's memory" }
     }
 
@@ -124,7 +124,7 @@ impl Tasks {
     async fn largest_above_limit(&self) -> Option<(Str, Usage)> {
         let sizes = self.measure(&self.runner.running()).await;
         let usage =
-            exceeded(sizes.values().sum(), self.runner.budget.limit(), Usage::of_process())?;
+            exceeded(sizes.values().sum(), self.runner.budget.limit(), Usage::for_process())?;
         let (id, _) = sizes.into_iter().max_by_key(|(_, bytes)| *bytes)?;
         Some((id, usage))
     }
@@ -163,7 +163,7 @@ impl Tasks {
 
     /// The part of `[task] memory-limit` that is in use.
     pub fn memory_usage(&self) -> Usage {
-        Usage::of_tasks(self.runner.budget.used(), self.runner.budget.limit())
+        Usage::for_tasks(self.runner.budget.used(), self.runner.budget.limit())
     }
 
     /// The tasks that have refused groups, or lost state for lack of memory, since this time.
@@ -226,7 +226,7 @@ impl Tasks {
 /// of the process counts only if tasks take more than a quarter of it.
 fn exceeded(bytes: usize, limit: usize, process: Usage) -> Option<Usage> {
     if bytes > limit {
-        return Some(Usage::of_tasks(bytes, limit));
+        return Some(Usage::for_tasks(bytes, limit));
     }
     (process.percent() >= PROCESS_EXHAUSTED && bytes > process.limit / 4).then_some(process)
 }
@@ -242,7 +242,7 @@ async fn wait_for_growth(budget: &Budget) {
         sleep(WATCH_INTERVAL).await;
         let resident = memory::resident();
         budget.set_process_full(
-            resident > memory::allowed() / 2 && Usage::of_process().percent() >= PROCESS_FULL,
+            resident > memory::allowed() / 2 && Usage::for_process().percent() >= PROCESS_FULL,
         );
         let has_grown = resident > lowest + step || budget.used() > used + step;
         if has_grown && resident > budget.limit().min(memory::allowed()) / 2 {
@@ -264,7 +264,7 @@ mod tests {
             (40, 125, Some("97 % of the member's memory (128 MiB)")),
             (20, 125, None),
         ] {
-            let process = Usage { bytes: resident << 20, limit: 128 << 20, ..Usage::of_process() };
+            let process = Usage { bytes: resident << 20, limit: 128 << 20, ..Usage::for_process() };
             let usage = exceeded(state << 20, 64 << 20, process);
             assert_eq!(usage.map(|usage| usage.to_string()).as_deref(), expected);
         }

@@ -99,7 +99,7 @@ pub fn as_template(text: &str) -> Option<String> {
 pub struct WriteTimes(Vec<(SpecKey, Time)>);
 
 impl WriteTimes {
-    pub fn of(member: &Member) -> Self {
+    pub fn from_member(member: &Member) -> Self {
         let mut times = Vec::with_capacity(member.specs().iter().len());
         let specs = member.specs().iter().filter(|(key, _)| key.is_definition());
         times.extend(specs.map(|(key, state)| (key.clone(), Time(state.written))));
@@ -157,7 +157,7 @@ impl Tasks {
     /// the start of the member.
     pub async fn compare_with_shared(&self, written: Option<WriteTimes>) {
         let Some(changes) = &self.shared else { return };
-        let Ok(now) = self.runner.member.look(WriteTimes::of).await else { return };
+        let Ok(now) = self.runner.member.look(WriteTimes::from_member).await else { return };
         let _changing = self.changing.lock().await;
         let newer = self.modified_after(written.as_ref().unwrap_or(&now));
         let newer = self.read_map(newer).await.into_iter();

@@ -51,7 +51,7 @@ impl Clients {
         })
     }
 
-    pub(super) fn of(&self, call: Call) -> reqwest::Client {
+    pub(super) fn for_call(&self, call: Call) -> reqwest::Client {
         match call {
             Call::Frame | Call::Sync | Call::Pull | Call::Push => self.reporting.clone(),
             Call::Compare => self.comparing.clone(),

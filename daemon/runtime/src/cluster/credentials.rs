@@ -61,7 +61,7 @@ impl Credentials {
 
     /// The client for calls to members.
     pub(crate) fn client(&self, call: Call) -> reqwest::Client {
-        self.state().clients.of(call)
+        self.state().clients.for_call(call)
     }
 
     pub(super) fn write_connections(&self) -> Arc<WriteConnections> {

@@ -55,7 +55,7 @@ struct Applied {
 }
 
 impl Applied {
-    fn of(base: &Config, stored: rules::Overrides) -> Arc<Self> {
+    fn new(base: &Config, stored: rules::Overrides) -> Arc<Self> {
         let (config, invalid) = base.overridden(&stored);
         Arc::new(Self { stored, config: Arc::new(config), invalid })
     }
@@ -79,7 +79,7 @@ impl Overrides {
     /// Loads the overrides. Those that conflict with the configuration are kept, and logged.
     pub fn open(base: Arc<Config>, store: Arc<Store>, member: &Member) -> Result<Self, StoreError> {
         let own = store.list(OVERRIDES)?.into_iter();
-        let applied = Applied::of(&base, own.chain(shared(member)).collect());
+        let applied = Applied::new(&base, own.chain(shared(member)).collect());
         applied.warn(&BTreeMap::new());
         let change_lock = tokio::sync::Mutex::default();
         let shared_changed = Notify::new();
@@ -114,7 +114,7 @@ impl Overrides {
         let mut stored = self.applied().stored.clone();
         stored.retain(|path, _| !rules::is_shared(path));
         stored.extend(shared);
-        let new = Applied::of(&self.base, stored);
+        let new = Applied::new(&self.base, stored);
         let old = mem::replace(
             &mut *self.applied.write().unwrap_or_else(PoisonError::into_inner),
             new.clone(),
@@ -166,7 +166,7 @@ impl Overrides {
         let old = self.applied();
         let (stored, given) = rules::update(&old.stored, &self.base.settings, path, update)
             .map_err(|why| OverrideError::Request(format!("failed to apply update: {why}")))?;
-        let new = Applied::of(&self.base, stored);
+        let new = Applied::new(&self.base, stored);
 
         // An element that was already invalid must not block changes to the others.
         let is_new = |element: &String| {

@@ -72,7 +72,7 @@ pub(crate) fn evaluate(
     let template = vars.is_none();
     let vars = &vars.map(vars::from_json).transpose()?.unwrap_or_default();
     let definition = engine::Definition { task_type, vars, template, functions, deadman };
-    let plan = Plan::of_program(&program, definition).map_err(invalid)?;
+    let plan = Plan::from_program(&program, definition).map_err(invalid)?;
     let kind = if task_type == TaskType::Batch { TaskKind::Batch } else { TaskKind::Stream };
     Ok(CheckedScript { plan, kind, dbrps: dbrps_in(&program) })
 }

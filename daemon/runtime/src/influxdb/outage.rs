@@ -220,7 +220,7 @@ mod tests {
         for (second, fails_again, is_sender) in
             [(1, true, true), (9, false, true), (9, true, false)]
         {
-            let influxdbs = InfluxDbs::of("[[influxdb]]\nname = 'main'\ndefault = true");
+            let influxdbs = InfluxDbs::from_sections("[[influxdb]]\nname = 'main'\ndefault = true");
             influxdbs.note(&name, Some("refused"));
             influxdbs.note_write(&dbrp, clock::now().plus(model::Duration::from_secs(second)));
             influxdbs.note(&name, fails_again.then_some("refused"));
@@ -262,7 +262,7 @@ mod tests {
 
     #[test]
     fn an_outage_concerns_only_the_points_that_come_from_there() {
-        let influxdbs = InfluxDbs::of(
+        let influxdbs = InfluxDbs::from_sections(
             "[[influxdb]]\nname = 'main'\ndefault = true\n[[influxdb]]\nname = 'far'\ndefault = false",
         );
         let is_suspended = |database: &str| {

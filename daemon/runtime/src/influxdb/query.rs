@@ -122,7 +122,7 @@ mod tests {
         };
         let sections =
             format!("{}default = true\n{}", section("a", &listener), section("b", &other));
-        let influxdbs = Arc::new(InfluxDbs::of(&sections));
+        let influxdbs = Arc::new(InfluxDbs::from_sections(&sections));
         let ask = |name: &str| {
             let influxdbs = Arc::clone(&influxdbs);
             let request = Query { influxdb: name.into(), statement: "SELECT".to_owned() };

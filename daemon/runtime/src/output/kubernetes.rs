@@ -42,7 +42,7 @@ pub(crate) fn find<'a>(all: &'a [Kubernetes], id: &str) -> Result<&'a Kubernetes
 /// Sets the replica count if `scale` has one, and returns the current count.
 pub(crate) async fn scale(all: &[Kubernetes], scale: &Scale) -> Result<i64, String> {
     let Kubernetes { account, guard, .. } = find(all, &scale.cluster)?;
-    let access = Access::of(account)?;
+    let access = Access::from_account(account)?;
     let tls = access.trust.clone().into();
     let mut failed = "no address is configured".to_owned();
     for server in &access.servers {
@@ -112,11 +112,11 @@ struct Access {
 }
 
 impl Access {
-    fn of(account: &Account) -> Result<Self, String> {
+    fn from_account(account: &Account) -> Result<Self, String> {
         match account {
             Account::Pod => {
                 let address = ["HOST", "PORT"].map(|part| format!("KUBERNETES_SERVICE_{part}"));
-                Self::of_pod(Path::new(ACCOUNT), address.map(|name| std::env::var(name).ok()))
+                Self::from_pod(Path::new(ACCOUNT), address.map(|name| std::env::var(name).ok()))
             }
             Account::Token { servers, token, ca } => {
                 let trust = match ca {
@@ -130,7 +130,7 @@ impl Access {
     }
 
     /// Uses the pod's service account and the API address from its environment.
-    fn of_pod(account: &Path, address: [Option<String>; 2]) -> Result<Self, String> {
+    fn from_pod(account: &Path, address: [Option<String>; 2]) -> Result<Self, String> {
         let [Some(host), Some(port)] = address else {
             return Err(
                 "in-cluster = true, but this member is not running in a Kubernetes pod".to_owned()

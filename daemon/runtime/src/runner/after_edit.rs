@@ -43,7 +43,7 @@ impl Runner {
         let topics = |task: &Task| {
             let anonymous: BTreeMap<_, _> = task.handlers().into_iter().collect();
             move |AlertOutline { node, topic, category, inhibits }| {
-                let source = Source::of_node(None, &new.id, &node);
+                let source = Source::for_node(None, &new.id, &node);
                 AlertTopics {
                     is_anonymous: anonymous.contains_key(source.name()),
                     source,

@@ -175,7 +175,7 @@ impl TaskHost {
 
 /// Sends a request of an `httpPost` node.
 async fn post(services: &Services, request: HttpPost) -> Result<Answer, String> {
-    let (client, http) = services.of_node(request).await?;
+    let (client, http) = services.prepare_http_post(request).await?;
     let limit = limit(&http);
     let exchange = async {
         let request = build(&client, http)?;
@@ -224,7 +224,7 @@ impl World for TaskHost {
     }
 
     fn has_write_since(&self, dbrps: &[(Str, Str)], since: Time) -> bool {
-        let since = replica::Instant::of_wall(since, clock::both());
+        let since = replica::Instant::from_wall(since, clock::both());
         self.write_log.read().has_write_since(dbrps, since)
     }
 

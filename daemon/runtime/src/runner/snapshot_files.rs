@@ -63,7 +63,7 @@ impl SnapshotFiles {
                 return Ok(None);
             }
             let snapshot = without_padding(snapshot).ok_or(SnapshotError::Damaged)?;
-            let times = SnapshotTimes::of(snapshot)?;
+            let times = SnapshotTimes::from_snapshot(snapshot)?;
             let is_final = self.after_stop.is_some_and(|start| times.taken < start);
             let origin = if is_final { SnapshotOrigin::Stop } else { SnapshotOrigin::Crash };
             Ok(Some(StoredSnapshot { bytes: file.slice_ref(snapshot), times, origin }))

@@ -103,7 +103,7 @@ impl World {
         levels.extend(deadman::right_levels(&self.observed, self.now));
         for right in levels {
             let mut last = BTreeMap::new();
-            for (name, event) in self.observed.of_id(&right) {
+            for (name, event) in self.observed.events_with_id(&right) {
                 for (handler, arrivals) in &event.arrivals {
                     // Members can do nothing about a refusal of the right level. The refusal of a
                     // wrong one leaves the receiver as it was.

@@ -81,7 +81,7 @@ fn interval_ends(now: Duration) -> impl Iterator<Item = Duration> {
 /// What the receiver got for an id, in the order of the intervals.
 fn received(observed: &Observed, id: &str) -> Vec<Received> {
     let mut received = Vec::new();
-    for (name, event) in observed.of_id(&event_name(id, Duration::ZERO, Level::Ok)) {
+    for (name, event) in observed.events_with_id(&event_name(id, Duration::ZERO, Level::Ok)) {
         for &end in &event.intervals {
             let first = event.arrivals.values().flatten().filter(|(at, _)| end <= *at).min();
             received.extend(first.map(|&arrival| Received { end, level: name.level, arrival }));

@@ -44,7 +44,8 @@ pub(super) fn cases(observed: &Observed) -> Vec<Case> {
 fn lost(observed: &Observed, name: &EventName, event: &EventHistory) -> Option<Case> {
     let (stored, _) = event.accepted.filter(|_| !observed.is_false(name))?;
     let has_got = |handler| {
-        let mut settled = observed.of_id(name).filter(|(_, other)| other.is_settled(handler));
+        let mut settled =
+            observed.events_with_id(name).filter(|(_, other)| other.is_settled(handler));
         // The time of an event may come from a wrong clock.
         settled.any(|(other, history)| {
             let is_same_change = other.level == name.level

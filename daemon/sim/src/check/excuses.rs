@@ -190,7 +190,7 @@ fn is_false_at_faulty_host(case: &Case, fault: &Fault, world: &World) -> bool {
 /// True if a level came late or never because the faulty host raised another one for its time.
 fn is_displaced_by_faulty_host(case: &Case, fault: &Fault, world: &World) -> bool {
     matches!(case.deviation, Late | Missed)
-        && world.observed.of_id(&case.name).any(|(other, event)| {
+        && world.observed.events_with_id(&case.name).any(|(other, event)| {
             other.at == case.name.at
                 && other.level != case.name.level
                 && event.raised.is_some_and(|(_, by)| by == fault.host)
@@ -224,7 +224,7 @@ fn begins_within_burst(case: &Case, fault: &Fault, world: &World) -> bool {
 }
 
 fn follows_the_future(world: &World, case: &Case) -> bool {
-    world.observed.of_id(&case.name).any(|(other, event)| {
+    world.observed.events_with_id(&case.name).any(|(other, event)| {
         case.name.at < other.at && event.raised.is_some_and(|(raised, _)| raised < case.name.time())
     })
 }
@@ -238,7 +238,7 @@ fn affects(world: &World, fault: &Fault, case: &Case) -> bool {
     }
     if case.deviation == Twice && case.name.level == alert::Level::Ok {
         // Members that have raised a false alert can end it at different points.
-        let names = world.observed.of_id(&case.name).map(|(name, _)| name);
+        let names = world.observed.events_with_id(&case.name).map(|(name, _)| name);
         let earlier = names.filter(|name| name.at < case.name.at && name.level != alert::Level::Ok);
         if let Some(alert) = earlier.max_by_key(|name| name.at)
             && !world.observed.is_expected(alert)
@@ -253,7 +253,7 @@ fn affects(world: &World, fault: &Fault, case: &Case) -> bool {
 fn came_with_other_time(world: &World, case: &Case) -> bool {
     let name = &case.name;
     name.is_deadman()
-        && world.observed.of_id(name).any(|(other, event)| {
+        && world.observed.events_with_id(name).any(|(other, event)| {
             other.level == name.level
                 && Duration::from_nanos(other.at.abs_diff(name.at)) > RECOVERY
                 && event

@@ -33,7 +33,7 @@ impl World {
         let spec = self.task_spec(n, id, version);
         let inline: BTreeMap<_, _> = old.task().handlers().into_iter().collect();
         let topics = |AlertOutline { node, topic, category, inhibits }| {
-            let source = Source::of_node(None, id, &node);
+            let source = Source::for_node(None, id, &node);
             AlertTopics {
                 is_anonymous: inline.contains_key(source.name()),
                 source,

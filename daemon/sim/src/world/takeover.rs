@@ -176,8 +176,9 @@ impl World {
         }
         let stored = node.disk.snapshots.get(id);
         let stored = stored.filter(|(_, key)| is_starting && *key == task.replica.spec().key);
-        let taken =
-            stored.and_then(|(bytes, _)| SnapshotTimes::of(bytes).ok()).map(|times| times.taken);
+        let taken = stored
+            .and_then(|(bytes, _)| SnapshotTimes::from_snapshot(bytes).ok())
+            .map(|times| times.taken);
         let state = State::adopt(task.replica.spec().start().ok()?, copy, taken, now.wall);
         let state = state.expect("a member wrote this snapshot")?;
         let offers =
@@ -214,7 +215,7 @@ impl World {
         let node = &self.nodes[n];
         let stored = node.disk.snapshots.get(&spec.settings.task_id);
         let (bytes, _) = stored.filter(|(_, key)| *key == spec.key && !node.is_upgraded)?;
-        let times = SnapshotTimes::of(bytes).expect("a member wrote this snapshot");
+        let times = SnapshotTimes::from_snapshot(bytes).expect("a member wrote this snapshot");
         let origin = if node.was_stopped { SnapshotOrigin::Stop } else { SnapshotOrigin::Crash };
         let stored = StoredSnapshot { bytes: bytes.clone().into(), times, origin };
         let state = State::restore(rules::start(spec), spec, &stored, self.moment(n).wall);

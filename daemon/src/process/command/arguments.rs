@@ -101,7 +101,7 @@ enum Slot<'a> {
 mod tests {
     use super::*;
 
-    fn of(line: &str) -> Result<Command, Invalid> {
+    fn parse_line(line: &str) -> Result<Command, Invalid> {
         parse(line.split_whitespace().map(str::to_owned))
     }
 
@@ -112,7 +112,7 @@ mod tests {
             "run --config=/c -hostname=h --pidfile /p -log-level DEBUG",
             "-config /c run -hostname h -pidfile /p -log-level=DEBUG",
         ] {
-            let Ok(Command::Run { flags }) = of(line) else { panic!("{line}") };
+            let Ok(Command::Run { flags }) = parse_line(line) else { panic!("{line}") };
             assert_eq!(flags.config, Some("/c".into()));
             assert_eq!(flags.hostname.as_deref(), Some("h"));
             assert_eq!(flags.log_level.as_deref(), Some("DEBUG"));
@@ -122,13 +122,19 @@ mod tests {
 
     #[test]
     fn commands_are_recognized() {
-        assert!(matches!(of("config -config /c"), Ok(Command::Config { .. })));
-        assert!(matches!(of("version"), Ok(Command::Version)));
+        assert!(matches!(parse_line("config -config /c"), Ok(Command::Config { .. })));
+        assert!(matches!(parse_line("version"), Ok(Command::Version)));
         for line in ["help", "-h", "run --help", "help run"] {
-            assert!(matches!(of(line), Ok(Command::Help)), "{line}");
+            assert!(matches!(parse_line(line), Ok(Command::Help)), "{line}");
         }
-        assert!(matches!(of("health"), Ok(Command::Health { question: Question::Ready, .. })));
-        assert!(matches!(of("health ping"), Ok(Command::Health { question: Question::Ping, .. })));
+        assert!(matches!(
+            parse_line("health"),
+            Ok(Command::Health { question: Question::Ready, .. })
+        ));
+        assert!(matches!(
+            parse_line("health ping"),
+            Ok(Command::Health { question: Question::Ping, .. })
+        ));
     }
 
     #[test]
@@ -140,7 +146,7 @@ mod tests {
             ("run fast", "unexpected argument \"fast\""),
             ("-cpuprofile x", "-cpuprofile is not supported: it controls Go's profiler"),
         ] {
-            assert_eq!(of(line).expect_err(line).to_string(), expect);
+            assert_eq!(parse_line(line).expect_err(line).to_string(), expect);
         }
     }
 }

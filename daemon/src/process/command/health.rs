@@ -31,7 +31,7 @@ impl Question {
 
 /// Checks the member that the configuration describes.
 pub(super) fn ask_configured(flags: &Flags, question: Question) -> ExitCode {
-    let config = match config::load(flags, &Environment::of_process()) {
+    let config = match config::load(flags, &Environment::from_process()) {
         Ok(config) => config,
         Err(problems) => {
             return super::fail("health", &format!("invalid configuration:\n{problems}"));

@@ -12,7 +12,7 @@ use crate::value::Value;
 impl Evaluator<'_> {
     pub(super) fn resolve_lambda(&self, expr: &Expr) -> Result<Lambda, Diagnostic> {
         let resolved = self.resolve(expr).map_err(|error| self.with_quoting_hint(error, expr))?;
-        Budget::of_lambda().spend_expression(&resolved, expr.pos)?;
+        Budget::for_lambda().spend_expression(&resolved, expr.pos)?;
         Ok(Lambda { expr: Arc::new(resolved) })
     }
 

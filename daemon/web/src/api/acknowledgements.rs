@@ -103,7 +103,7 @@ pub(crate) async fn add(
     let look = move |member: &Member| {
         let topics = member.topics();
         let now = clock::now();
-        let found = ids.iter().filter_map(|id| Acknowledgement::of(&topics, id, now));
+        let found = ids.iter().filter_map(|id| Acknowledgement::for_alert(&topics, id, now));
         (found.collect::<Vec<_>>(), total_bytes(member))
     };
     let (mut added, mut total) = app.member.look(look).await?;

@@ -24,6 +24,6 @@ pub(super) async fn get(
     let others = app.member.look(Member::others).await?;
     let other = others.iter().find(|other| other.member.to_string() == id);
     let other = other.ok_or_else(|| ApiError::missing(format!("unknown member: {id:?}")))?;
-    let check = checks.of(&app, other).await;
+    let check = checks.ask_member(&app, other).await;
     Ok(ok(&check.map_err(|why| ApiError::new(StatusCode::BAD_GATEWAY, why))?))
 }

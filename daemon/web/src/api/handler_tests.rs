@@ -54,9 +54,9 @@ pub(crate) async fn send(
 }
 
 async fn attempt(app: &App, handler: &Handler, level: Level, text: String) -> Option<String> {
-    let mut body = Body::of_rows("kapacitor-test", "test", clock::now(), Vec::new());
+    let mut body = Body::from_rows("kapacitor-test", "test", clock::now(), Vec::new());
     body.level = level;
-    body.details = Details::of_plain(&text);
+    body.details = Details::from_plain_text(&text);
     body.message = text.into();
     let mut event = Event::new(handler.name().topic, Arc::new(body));
     if level == Level::Ok {

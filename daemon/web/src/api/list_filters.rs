@@ -70,7 +70,7 @@ mod tests {
     use super::*;
 
     fn params(query: &str) -> Params {
-        Params::of(&format!("/?{query}").parse().expect("a URI"))
+        Params::from_uri(&format!("/?{query}").parse().expect("a URI"))
     }
 
     #[test]

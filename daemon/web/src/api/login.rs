@@ -100,8 +100,9 @@ pub(super) async fn authorize<F: Future<Output = Response>>(
     // A backup contains the cluster key, which permits every change.
     let is_change = !method.is_safe() || needs == Needs::Admin;
     let (caller, failed) = log_in(app, &head, needs, is_change).await;
-    let claimed =
-        failed.as_ref().and_then(|_| Some(Credentials::of(&head.headers, &uri)?.name(&app.auth)));
+    let claimed = failed
+        .as_ref()
+        .and_then(|_| Some(Credentials::from_request(&head.headers, &uri)?.name(&app.auth)));
 
     // A failed login leaves the caller anonymous. That suffices if anonymous callers have the
     // permission, unless logins are required.
@@ -244,12 +245,14 @@ async fn log_in(
     if !required && needs == Needs::WritePoints && caller.has(needs) {
         return (caller, None);
     }
-    let identity =
-        match (proxies.user(peer, &head.headers), Credentials::of(&head.headers, &head.uri)) {
-            (Some(name), _) => Ok(Identity::User(app.auth.signed_on(name))),
-            (None, Some(credentials)) => identify(app, credentials, address, is_change).await,
-            (None, None) => Ok(Identity::Anonymous),
-        };
+    let identity = match (
+        proxies.user(peer, &head.headers),
+        Credentials::from_request(&head.headers, &head.uri),
+    ) {
+        (Some(name), _) => Ok(Identity::User(app.auth.signed_on(name))),
+        (None, Some(credentials)) => identify(app, credentials, address, is_change).await,
+        (None, None) => Ok(Identity::Anonymous),
+    };
     match identity {
         Ok(identity) => caller.identity = identity,
         Err(error) => return (caller, Some(error.into_denied(&remedy(app, needs)))),
@@ -311,12 +314,12 @@ async fn identify_jwt(app: &App, token: &str, is_change: bool) -> Result<Identit
 
 impl Credentials {
     /// Reads the `Authorization` header, or else the query parameters `u` and `p`.
-    fn of(headers: &HeaderMap, uri: &Uri) -> Option<Self> {
+    fn from_request(headers: &HeaderMap, uri: &Uri) -> Option<Self> {
         // `HeaderValue::to_str` would accept only ASCII, and `Token USER:PASSWORD` is not encoded.
         let header = headers.get(header::AUTHORIZATION);
         let header = header.and_then(|value| str::from_utf8(value.as_bytes()).ok());
-        header.and_then(Self::of_header).or_else(|| {
-            let params = Params::of(uri);
+        header.and_then(Self::from_header).or_else(|| {
+            let params = Params::from_uri(uri);
             let user = params.get("u");
             let password = params.get("p");
             let is_given = !user.is_empty() && !password.is_empty();
@@ -334,21 +337,21 @@ impl Credentials {
         }
     }
 
-    fn of_header(header: &str) -> Option<Self> {
+    fn from_header(header: &str) -> Option<Self> {
         let (scheme, rest) = header.split_once(' ')?;
         match scheme {
             _ if scheme.eq_ignore_ascii_case("basic") => {
-                Self::of_login(&String::from_utf8(STANDARD.decode(rest).ok()?).ok()?)
+                Self::from_login(&String::from_utf8(STANDARD.decode(rest).ok()?).ok()?)
             }
             // Clients of InfluxDB 2 and 3 can only send a token, so that may be a login.
-            "Token" | "Bearer" => Self::of_login(rest)
+            "Token" | "Bearer" => Self::from_login(rest)
                 .or_else(|| (!rest.contains(' ')).then(|| Self::Bearer(Secret::new(rest)))),
             _ => None,
         }
     }
 
     /// Parses `USER:PASSWORD`.
-    fn of_login(text: &str) -> Option<Self> {
+    fn from_login(text: &str) -> Option<Self> {
         Some(match text.split_once(':')? {
             (SUBSCRIBER, token) => Self::Subscriber(Secret::new(token)),
             (user, password) => Self::Password(user.to_owned(), Secret::new(password)),
@@ -390,7 +393,7 @@ mod tests {
                 headers.insert(header::AUTHORIZATION, header.parse().expect("a header"));
             }
             let uri = format!("/kapacitor/v1/tasks{query}").parse().expect("a URI");
-            assert_eq!(Credentials::of(&headers, &uri), expect, "{header} {query}");
+            assert_eq!(Credentials::from_request(&headers, &uri), expect, "{header} {query}");
         }
     }
 
@@ -411,8 +414,8 @@ mod tests {
     proptest! {
         #[test]
         fn any_bytes_can_stand_in_a_login(bytes in any::<Vec<u8>>(), noise in any::<String>()) {
-            let _ = Credentials::of_header(&noise);
-            let read = Credentials::of_header(&format!("Basic {}", STANDARD.encode(&bytes)));
+            let _ = Credentials::from_header(&noise);
+            let read = Credentials::from_header(&format!("Basic {}", STANDARD.encode(&bytes)));
             let text = String::from_utf8(bytes).ok();
             prop_assert_eq!(read.is_some(), text.is_some_and(|text| text.contains(':')));
         }

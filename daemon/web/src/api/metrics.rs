@@ -47,7 +47,7 @@ fn process(out: &mut Families, app: &App, problems: &Problems) {
     out.gauge("kapacitor_resident_memory_bytes", "Resident memory of the process.")
         .value(memory::resident());
     out.counter("kapacitor_cpu_seconds_total", "CPU time of the process.")
-        .value(cpu::of_process().as_secs_f64());
+        .value(cpu::process_time().as_secs_f64());
     out.gauge("kapacitor_cpu_limit_cores", "Cores that the process may use.")
         .value(cpu::allowed_cores());
     out.gauge("kapacitor_uptime_seconds", "Seconds since the process started.")

@@ -51,7 +51,8 @@ impl Api {
         all.extend(page_routes);
         let paths = all.iter().map(|route| &*route.path);
         let external_path = ExternalPath::new(&app.config.http.external_path, paths);
-        let stages = Arc::new(Stages { app: app.clone(), rules: RouteRules::of(&all), error_page });
+        let stages =
+            Arc::new(Stages { app: app.clone(), rules: RouteRules::from_routes(&all), error_page });
         let router = all
             .into_iter()
             .fold(Router::new(), |router, route| router.route(&route.path, route.handler))
@@ -123,9 +124,10 @@ async fn routed(State(stages): State<Arc<Stages>>, request: Request, next: Next)
     let (needs, accepted) = stages.rules.find(request.method(), route.map(MatchedPath::as_str));
     let handler = |caller: Caller, mut request: Request| {
         let declines = request.headers().contains_key(DECLINES_EXEC);
-        request.extensions_mut().insert(stages.app.host_right.of(&caller, declines));
+        request.extensions_mut().insert(stages.app.host_right.for_caller(&caller, declines));
         request.extensions_mut().insert(caller);
-        let checked = accepted.map_or(Ok(()), |accepted| Params::of(request.uri()).check(accepted));
+        let checked =
+            accepted.map_or(Ok(()), |accepted| Params::from_uri(request.uri()).check(accepted));
         async move {
             match checked {
                 Ok(()) => next.run(request).await,

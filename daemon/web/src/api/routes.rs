@@ -162,7 +162,7 @@ pub(super) fn missing_id(path: &str, name: &'static str) -> Vec<Route> {
 pub(super) struct RouteRules(BTreeMap<String, Vec<(Method, Needs, Accepted)>>);
 
 impl RouteRules {
-    pub(super) fn of(routes: &[Route]) -> Self {
+    pub(super) fn from_routes(routes: &[Route]) -> Self {
         let mut by_path: BTreeMap<_, Vec<_>> = BTreeMap::new();
         for Route { method, path, needs, accepted, .. } in routes {
             by_path.entry(path.clone()).or_default().push((method.clone(), *needs, *accepted));

@@ -47,7 +47,7 @@ fn shown(name: &str, service: Service) -> Value {
 
 /// `GET /service-tests`
 pub(crate) async fn list(OriginalUri(uri): OriginalUri) -> ApiResult {
-    let query = Params::of(&uri).0;
+    let query = Params::from_uri(&uri).0;
     let pattern = query.iter().find(|(name, _)| name == "pattern").map_or("", |(_, text)| text);
     let pattern = Glob::parse(pattern).map_err(|e| ApiError::bad(format!("bad pattern: {e}")))?;
     let matching = services().into_iter().filter(|(name, _)| pattern.matches(name));

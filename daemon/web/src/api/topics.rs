@@ -86,7 +86,7 @@ async fn delete_topic(app: AppState, Path(topic): Path<Str>) -> ApiResult {
 
 async fn list_events(app: AppState, Path(id): Path<Str>, uri: OriginalUri) -> ApiResult {
     let topic = id.clone();
-    let min = min_level(&Params::of(&uri))?;
+    let min = min_level(&Params::from_uri(&uri))?;
     let events = app.member.look_durable(move |member| member.topics().events(&topic, min)).await?;
     let unknown = || ApiError::missing(format!("failed to get topic events: unknown topic {id:?}"));
     let events = events.ok_or_else(unknown)?;
@@ -157,7 +157,7 @@ async fn list_handlers(
     Path(topic): Path<Str>,
     uri: OriginalUri,
 ) -> ApiResult {
-    let pattern = pattern(&Params::of(&uri))?;
+    let pattern = pattern(&Params::from_uri(&uri))?;
     let mut specs = specs(&app, topic.clone()).await?;
     specs.retain(|spec| pattern.matches(&spec.id));
     if caller.has(Api) {

@@ -105,7 +105,7 @@ async fn write_to_all(app: &App, write: Write) -> ApiResult<Written> {
 /// `POST /cluster/query`: accepts the `CREATE DATABASE` that Telegraf sends before it writes, and
 /// does nothing. Other queries are rejected.
 pub(super) async fn query(Params(mut params): Params, form: String) -> ApiResult {
-    params.extend(format!("/?{form}").parse().iter().flat_map(|uri| Params::of(uri).0));
+    params.extend(format!("/?{form}").parse().iter().flat_map(|uri| Params::from_uri(uri).0));
     if !Params(params).get("q").trim().to_uppercase().starts_with("CREATE DATABASE ") {
         return Err(ApiError::bad("a member stores no points: send queries to InfluxDB"));
     }
@@ -127,7 +127,7 @@ impl From<WriteError> for ApiError {
 /// Returns the database, retention policy and time precision of a write. `default_policy` is that
 /// of the configuration.
 fn target(uri: &Uri, default_policy: &str) -> ApiResult<(Str, Str, Precision)> {
-    let params = Params::of(uri);
+    let params = Params::from_uri(uri);
     params.check(Accepted::default())?;
     let (name, default_precision) = match uri.path().trim_start_matches("/cluster") {
         "/api/v2/write" => (params.get("bucket"), Precision::Nanos),

@@ -73,7 +73,7 @@ fn render(
     matching.retain(|listed| filter.finds(listed));
     let shown: Vec<_> = matching.iter().copied().filter(|listed| filter.shows(listed)).collect();
 
-    let tags = TagCounts::of(&shown);
+    let tags = TagCounts::from_alerts(&shown);
     let best = Grouping::best(&shown, &tags);
     let groups = best.apply_unless_chosen(&filter.group, &shown);
     let from = first_row(params, groups.len());
@@ -135,7 +135,7 @@ fn headline(firing: &[ListedAlert<'_>], problems: usize, idle: Option<Idle>) -> 
 
 /// The line below the headline. It does not depend on the filter.
 fn explanation(firing: &[ListedAlert<'_>], silenced: usize) -> Markup {
-    let groups = Grouping::best(firing, &TagCounts::of(firing)).apply(firing);
+    let groups = Grouping::best(firing, &TagCounts::from_alerts(firing)).apply(firing);
     let is_flood = |group: &&ListedGroup<'_>| group.alerts.len() >= FLOOD.max(firing.len() / 2 + 1);
     let flood =
         groups.iter().find(is_flood).map(|group| (group.key, count(group.alerts.len(), "alert")));

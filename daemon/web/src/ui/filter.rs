@@ -63,7 +63,7 @@ impl AlertFilter {
         })
     }
 
-    pub(super) fn of_task(task: &str) -> Self {
+    pub(super) fn for_task(task: &str) -> Self {
         let selector = Selector { task: task.to_owned(), ..Selector::default() };
         Self { selector, ..Self::default() }
     }
@@ -139,7 +139,7 @@ pub(super) mod tests {
     pub(in crate::ui) fn alert(task: &str, tags: &str) -> CurrentAlert {
         let pairs = tags.split(' ').filter_map(|tag| tag.split_once('='));
         let origin = EventOrigin {
-            source: Source::of_node(None, task, "alert2"),
+            source: Source::for_node(None, task, "alert2"),
             task: task.into(),
             tags: pairs.map(|(name, value)| (name.into(), value.into())).collect(),
             ..EventOrigin::default()
@@ -159,7 +159,8 @@ pub(super) mod tests {
     }
 
     fn parse(query: &str) -> AlertFilter {
-        AlertFilter::parse(&Params::of(&format!("/?{query}").parse().expect("a URI"))).expect(query)
+        AlertFilter::parse(&Params::from_uri(&format!("/?{query}").parse().expect("a URI")))
+            .expect(query)
     }
 
     #[test]

@@ -45,7 +45,7 @@ pub(super) fn data_tags(alert: &CurrentAlert) -> impl Iterator<Item = (&Str, &St
 }
 
 impl<'a> TagCounts<'a> {
-    pub(super) fn of(alerts: &[ListedAlert<'a>]) -> Self {
+    pub(super) fn from_alerts(alerts: &[ListedAlert<'a>]) -> Self {
         let mut counts: BTreeMap<&str, BTreeMap<&str, usize>> = BTreeMap::new();
         let tags = alerts.iter().flat_map(|listed| data_tags(listed.alert).take(MAX_TAGS));
         // A URL names a tag as NAME=VALUE, so a name that contains `=` would be ambiguous.
@@ -178,7 +178,7 @@ impl<'a> ListedGroup<'a> {
 
     /// The tags that all of its alerts have.
     pub(super) fn shared_tags(&self) -> Vec<(&'a str, &'a str)> {
-        let tags = TagCounts::of(&self.alerts).most_frequent().into_iter();
+        let tags = TagCounts::from_alerts(&self.alerts).most_frequent().into_iter();
         let shared = tags.filter(|(.., count)| *count == self.alerts.len());
         shared.map(|(name, value, _)| (name, value)).collect()
     }
@@ -224,7 +224,7 @@ mod tests {
             });
             let alerts: Vec<_> = hosts.collect();
             let listed: Vec<_> = alerts.iter().map(ListedAlert::plain).collect();
-            let best = Grouping::best(&listed, &TagCounts::of(&listed));
+            let best = Grouping::best(&listed, &TagCounts::from_alerts(&listed));
             let found: Vec<_> = best
                 .apply_unless_chosen("", &listed)
                 .iter()
@@ -250,7 +250,7 @@ mod tests {
         ) {
             let alerts: Vec<_> = lines.iter().map(|(task, tags)| alert(task, tags)).collect();
             let listed: Vec<_> = alerts.iter().map(ListedAlert::plain).collect();
-            let best = Grouping::best(&listed, &TagCounts::of(&listed));
+            let best = Grouping::best(&listed, &TagCounts::from_alerts(&listed));
             let groups = best.apply_unless_chosen(&choice, &listed);
             prop_assert_eq!(groups.iter().map(|group| group.alerts.len()).sum::<usize>(), alerts.len());
             for group in groups.iter().filter(|group| group.alerts.len() > 1) {

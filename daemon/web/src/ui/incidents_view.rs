@@ -67,7 +67,7 @@ impl ReportedIncidents {
         let query = IncidentQuery { scope, since: Time(i64::MIN), around: at, limit: MAX_RECORDS };
         let (mut history, _) = incidents::read(app, query).await?;
         let all = Incident::split(std::mem::take(&mut history.history));
-        let listed = with_states(app, Incident::of_message(all, group, at)).await?;
+        let listed = with_states(app, Incident::reported_by_message(all, group, at)).await?;
         Ok(Self { listed, history })
     }
 

@@ -81,7 +81,7 @@ fn narrow_to<'a>(
         return Fit::Exact;
     }
 
-    let tags = TagCounts::of(alerts).most_frequent().into_iter();
+    let tags = TagCounts::from_alerts(alerts).most_frequent().into_iter();
     let shared = tags.filter(|(_, value, count)| *count == alerts.len() && value.len() <= LINE);
     let room = MAX_TAGS.saturating_sub(selector.matchers.iter().count());
     selector.matchers.extend(shared.take(room).map(|(name, value, _)| exact_tag(name, value)));

@@ -40,7 +40,7 @@ fn with_all<'a>(selector: &Selector, conditions: impl Iterator<Item = Condition<
 }
 
 /// Narrows the selector of a list to one of its groups.
-pub(super) fn of_group(list: &Selector, key: GroupedBy<'_>) -> Selector {
+pub(super) fn group_selector(list: &Selector, key: GroupedBy<'_>) -> Selector {
     let conditions = [
         key.task().map(Condition::Task),
         key.tag().map(|(name, value)| Condition::Tag(name, value)),
@@ -50,7 +50,7 @@ pub(super) fn of_group(list: &Selector, key: GroupedBy<'_>) -> Selector {
 }
 
 pub(super) fn silence_of_group(list: &Selector, group: &ListedGroup<'_>) -> Selector {
-    let mut selector = of_group(list, group.key);
+    let mut selector = group_selector(list, group.key);
     if selector.matcher()(group.alerts[0].alert) {
         return selector;
     }
@@ -64,7 +64,7 @@ pub(super) fn silence_of_group(list: &Selector, group: &ListedGroup<'_>) -> Sele
 
 /// Selectors for exactly these alerts, in all of their topics: one for each task. `None` if a task
 /// has more than one matcher can name.
-pub(super) fn of_alerts(alerts: &[&CurrentAlert]) -> Option<Vec<Selector>> {
+pub(super) fn alert_selectors(alerts: &[&CurrentAlert]) -> Option<Vec<Selector>> {
     let mut ids_by_scope: BTreeMap<_, BTreeSet<&str>> = BTreeMap::new();
     for CurrentAlert { origin, topic, id, .. } in alerts {
         let topic = if origin.task.is_empty() { &**topic } else { "" };
@@ -89,7 +89,7 @@ mod tests {
     /// The selector that the server reads after a click in the list with this query.
     fn click(query: &str, condition: Condition<'_>) -> Selector {
         let read = |address: &str| {
-            let params = Params::of(&format!("/{address}").parse().expect("a URI"));
+            let params = Params::from_uri(&format!("/{address}").parse().expect("a URI"));
             AlertFilter::parse(&params).expect(address)
         };
         let filter = read(&format!("?{query}"));

@@ -47,7 +47,7 @@ pub(super) fn group_row(group: &ListedGroup<'_>, filter: &AlertFilter, now: Time
     other_tasks.retain(|task| key.task() != Some(*task));
     let acknowledged = alerts.iter().filter(|listed| listed.acknowledged_by.is_some()).count();
 
-    let selector = narrowing::of_group(&filter.selector, *key);
+    let selector = narrowing::group_selector(&filter.selector, *key);
     let all = AlertFilter { selector, group: "none".to_owned(), ..filter.clone() };
     let silence =
         preview_address(&narrowing::silence_of_group(&filter.selector_with_search(), group));

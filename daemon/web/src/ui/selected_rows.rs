@@ -234,7 +234,7 @@ impl<'a> SelectedRows<'a> {
                 "these are too many alerts to silence by their IDs: click a tag that they share, and silence by that",
             )
         };
-        selectors.extend(narrowing::of_alerts(&left).ok_or_else(too_many)?);
+        selectors.extend(narrowing::alert_selectors(&left).ok_or_else(too_many)?);
         if selectors.len() > MAX_SILENCES { Err(too_many()) } else { Ok(selectors) }
     }
 

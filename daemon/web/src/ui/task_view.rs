@@ -101,7 +101,7 @@ async fn render(
     let error =
         error.filter(|error| latest.is_none_or(|(_, last, _)| !error.contains(&last.to_string())));
 
-    let alerts = AlertFilter::of_task(id);
+    let alerts = AlertFilter::for_task(id);
     let pending = inspect::alerts::read(&app.tasks, &[id.to_owned()], &alerts.selector).await;
     let shows_script = caller.has(Needs::Api);
     audit::record_read(shows_script.then(|| rpc::SpecKey::task(id)));

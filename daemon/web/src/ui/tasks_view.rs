@@ -85,7 +85,7 @@ async fn row(app: &App, id: &str, active: &[ListedAlert<'_>], pending: usize) ->
                 span .state { (state_badge(&task, &inspection)) }
                 span .what {
                     a .title href=(task_address(id)) { (cut(id, LINE)) }
-                    @if !active.is_empty() { a .firing href=(AlertFilter::of_task(id).address()) { (level_counts(active)) } }
+                    @if !active.is_empty() { a .firing href=(AlertFilter::for_task(id).address()) { (level_counts(active)) } }
                     span .meta {
                         @if let Some(error) = &inspection.error { span .sentence { (cut(error, LINE)) } }
                         @else { (source(&task)) @if app.config.cluster.task_members > 0 { (runs_on(&inspection)) } }

@@ -139,7 +139,7 @@ fn cluster(desired: &Desired) -> Table {
 
 fn influxdb_table(desired: &Desired, index: usize, influxdb: &Influxdb) -> Table {
     let protocol =
-        influxdb.subscription_protocol.unwrap_or(SubscriptionProtocol::of(&desired.spec.tls));
+        influxdb.subscription_protocol.unwrap_or(SubscriptionProtocol::from_tls(&desired.spec.tls));
     // One subscription per member, so that each receives every point.
     let mode = if influxdb.subscribes() { "server" } else { "none" };
     let texts = |all: &[String]| Value::from(all.to_vec());

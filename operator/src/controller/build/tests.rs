@@ -30,7 +30,7 @@ spec:
 
 fn desired() -> Desired {
     let resource: KapacitorCluster = serde_yaml::from_str(RESOURCE).expect("a resource");
-    Desired::of(&resource, "localhost/kapacitord:1", true).expect("valid")
+    Desired::from_resource(&resource, "localhost/kapacitord:1", true).expect("valid")
 }
 
 #[test]

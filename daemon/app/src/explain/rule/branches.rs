@@ -61,7 +61,7 @@ impl<'a> Walk<'a, '_> {
     }
 
     fn output_time(&self, node: &PathNode) -> Option<Time> {
-        Some(self.trace.of(node)?.output.as_ref()?.time)
+        Some(self.trace.for_node(node)?.output.as_ref()?.time)
     }
 
     /// How long before its query a node's last result lies, and the end of that query's range.

@@ -78,7 +78,8 @@ impl Walk<'_, '_> {
 
     fn missed(&self) -> Option<Verdict> {
         let point = self.sample.point().filter(|_| !self.state.is_fed_directly)?;
-        let (_, last) = self.state.received.iter().find(|(key, _)| *key == SeriesKey::of(point))?;
+        let (_, last) =
+            self.state.received.iter().find(|(key, _)| *key == SeriesKey::from_point(point))?;
         (point.time.min(self.now).since(*last) > IN_TRANSIT).then(|| {
             words::no_data(&format!(
                 "InfluxDB has this point, but the last one that the task got is from {}. \

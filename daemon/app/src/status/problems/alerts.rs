@@ -107,10 +107,10 @@ fn recovery(alert: &CurrentAlert) -> Event {
 
 fn body(id: &str, level: Level, since: Time, message: &str) -> Body {
     let now = clock::now();
-    let mut body = Body::of_rows(id, "", now, Vec::new());
+    let mut body = Body::from_rows(id, "", now, Vec::new());
     body.level = level;
     body.message = message.into();
-    body.details = Details::of_plain(message);
+    body.details = Details::from_plain_text(message);
     body.duration = now.since(since);
     body.source = source();
     body.position = Position::at(now);

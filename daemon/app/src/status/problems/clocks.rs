@@ -28,7 +28,7 @@ pub(super) struct Zone {
 }
 
 impl Zone {
-    pub(super) fn of(zone: &TimeZone, now: Time) -> Self {
+    pub(super) fn new(zone: &TimeZone, now: Time) -> Self {
         let year = TimeZone::UTC.to_datetime(now.to_timestamp()).year();
         let offsets = [1, 7].map(|month| {
             let day = TimeZone::UTC.to_timestamp(date(year, month, 15).into());
@@ -99,7 +99,7 @@ mod tests {
     #[test]
     fn zones_differ_if_their_hours_do_in_summer_or_in_winter() {
         let now = "2026-01-01T00:00:00Z".parse().expect("a time");
-        let zone = |name| Zone::of(&TimeZone::get(name).expect("a zone"), now);
+        let zone = |name| Zone::new(&TimeZone::get(name).expect("a zone"), now);
         for (a, b, differ) in [
             ("UTC", "Etc/UTC", false),
             ("Europe/Berlin", "Europe/Paris", false),

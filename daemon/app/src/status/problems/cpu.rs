@@ -93,7 +93,7 @@ impl CpuWatch {
         self.add(Sample {
             workers: join_all(workers.iter().map(Worker::load)).await,
             at: clock::elapsed(),
-            used: cpu::of_process(),
+            used: cpu::process_time(),
             allowed_cores: cpu::allowed_cores(),
         })
     }

@@ -44,7 +44,7 @@ impl Heartbeat {
         let url = url.expose().to_owned();
         let services = app.services.clone();
         tokio::spawn(async move {
-            let mut body = Body::of_rows("heartbeat", "", clock::now(), Vec::new());
+            let mut body = Body::from_rows("heartbeat", "", clock::now(), Vec::new());
             body.level = Level::Ok;
             body.message = "Kapacitor can raise and deliver alerts".into();
             let event = Arc::new(Event::new(super::alerts::TOPIC.into(), Arc::new(body)));

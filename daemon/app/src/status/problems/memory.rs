@@ -18,7 +18,7 @@ const REMEDY: &str = "give the member more memory, or let the largest task group
 
 pub(super) fn find(seen: &Observation<'_>) -> Vec<Symptom> {
     let tasks = &seen.app.tasks;
-    let usages = [tasks.memory_usage(), Usage::of_process()];
+    let usages = [tasks.memory_usage(), Usage::for_process()];
     let short = usages.into_iter().find(|usage| usage.percent() >= SHORT_PERCENT).map(|usage| {
         let largest = tasks.sizes().into_iter().max_by_key(|(_, bytes)| *bytes);
         let largest = largest

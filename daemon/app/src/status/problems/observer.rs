@@ -152,7 +152,7 @@ pub(super) struct HandlerFailure {
 
 impl MemberFacts {
     /// `reconnected` is the last time at which the member ceased to be cut off.
-    fn of(
+    fn observe(
         member: &Member,
         failing_elsewhere: &BTreeSet<String>,
         audit: &Audit,
@@ -295,7 +295,8 @@ impl Observer {
         let audit = self.audit.clone();
         let reconnected = self.app.ingest.write_log.read().contact.reconnected();
         let reconnected = reconnected.map(|at| at.since(replica::Instant::START));
-        let facts = move |member: &Member| MemberFacts::of(member, &failing, &audit, reconnected);
+        let facts =
+            move |member: &Member| MemberFacts::observe(member, &failing, &audit, reconnected);
         let mut member = self.app.member.look(facts).await?;
 
         let now = clock::now();
@@ -353,7 +354,7 @@ impl Observer {
         self.problems.lock().update(now, found);
         let stopped = app.tasks.stopped().into_iter().map(|(id, _)| id.into());
         self.problems.lock().set_halted(stopped.chain(quiet));
-        app.tasks.set_problems(self.problems.of_tasks());
+        app.tasks.set_problems(self.problems.by_task());
 
         // All members find problems, but only the first one for their topic raises the alerts.
         if !is_first {

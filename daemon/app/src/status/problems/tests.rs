@@ -126,7 +126,7 @@ fn of_many_problems_of_one_kind_the_first_are_shown() {
         "{all:?}"
     );
     let problems = Problems(Mutex::new(list));
-    assert_eq!((problems.counts()["task-fails"], problems.of_tasks().len()), (10_000, 10_000));
+    assert_eq!((problems.counts()["task-fails"], problems.by_task().len()), (10_000, 10_000));
 }
 
 #[test]
@@ -134,7 +134,7 @@ fn a_problem_belongs_to_a_task_only_if_it_names_one() {
     let mut list = ProblemList::default();
     let found = [symptom("task list.yaml"), kinds::task_symptom("cpu", "bad".to_owned(), "fix it")];
     list.update(second(0), found.into_iter().map(|found| (kind("file"), found)));
-    let of_tasks = Problems(Mutex::new(list)).of_tasks();
+    let of_tasks = Problems(Mutex::new(list)).by_task();
     assert_eq!(of_tasks, [("cpu".to_owned(), "bad; fix it".to_owned())].into());
 }
 

@@ -23,7 +23,7 @@ pub(in crate::kapacitor) fn locate(text: &str, error: InvalidDefinition) -> Diag
 }
 
 /// The mistake in a matcher of a handler, or the key `match` if the file has it with escapes.
-pub(super) fn of_matcher(text: &str, matcher: &InvalidMatcher) -> Place {
+pub(super) fn matcher_place(text: &str, matcher: &InvalidMatcher) -> Place {
     let before: usize = matcher.text.chars().take(matcher.column - 1).map(char::len_utf8).sum();
     let begin =
         find_key(text, 0, "match").and_then(|key| Some(key + text[key..].find(&matcher.text)?));

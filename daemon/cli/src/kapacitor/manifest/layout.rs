@@ -30,7 +30,7 @@ enum Next {
 }
 
 impl Layout {
-    pub(super) fn of(text: &str) -> Self {
+    pub(super) fn parse(text: &str) -> Self {
         let mut layout = Self::default();
         let mut open = vec![(String::new(), Next::Item(0))];
         for (event, span) in Parser::new_from_str(text).map_while(Result::ok) {

@@ -36,7 +36,7 @@ pub(super) async fn run(call: &Call, name: &str) -> CommandResult {
         None => InfluxDb::OfMember(Box::new(call.client()?)),
     };
     let scripts = plan(call, name).await?;
-    let handlers = handlers(call, Origin::of(name)).await?;
+    let handlers = handlers(call, Origin::from_name(name)).await?;
     let rules: Vec<_> = scripts.iter().map(|(_, script)| (script, &handlers[..])).collect();
     let tallies = influx.backtest(&rules, range).await.map_err(|error| match error {
         backtest::Error::InfluxDb(influx::Error::Refused { reason, .. })
@@ -96,7 +96,7 @@ async fn plan(call: &Call, name: &str) -> Result<Vec<(String, Script)>, Failure>
 
 /// Reads or fetches a rule, and applies `-vars` and `-dbrp`.
 async fn open(call: &Call, name: &str) -> Result<Subject, Failure> {
-    let mut subject = match Origin::of(name) {
+    let mut subject = match Origin::from_name(name) {
         Origin::File(path) => Subject::read(path, None, &[])?,
         Origin::Running(id) => Subject::fetch(call, id).await?,
     };

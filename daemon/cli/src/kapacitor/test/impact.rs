@@ -46,7 +46,7 @@ async fn compare(
     handlers: &[Vec<HandlerSpec>; 2],
     range: (Time, Time),
 ) -> Result<[String; 3], String> {
-    let [before, after] = versions.map(|rule| Some(Subject::of_task(id, rule?).plan()));
+    let [before, after] = versions.map(|rule| Some(Subject::from_task(id, rule?).plan()));
     let scripts = [before.transpose()?, after.transpose()?];
     let rules = scripts.iter().zip(handlers);
     let rules: Vec<_> =

@@ -33,7 +33,8 @@ impl InfluxDb {
             let (player, receivers) = script.start(handlers, Arc::new(NoSideloads), from)?;
             backtests.push(Backtest::new(player, receivers));
         }
-        let reads = Reads::of(rules.iter().map(|(script, _)| (&script.plan, script.dbrps())));
+        let reads =
+            Reads::from_tasks(rules.iter().map(|(script, _)| (&script.plan, script.dbrps())));
         let mut shown = from;
         let show_progress = |now: Time, _: &[Backtest]| {
             if now.since(shown) >= PROGRESS_STEP {

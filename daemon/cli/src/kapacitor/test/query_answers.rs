@@ -30,7 +30,7 @@ impl Answers {
                     && (part.is_some() || names(statement, &point.name))
             };
             for point in points.iter().filter(is_meant) {
-                let tags = by.of(&point.tags);
+                let tags = by.group_tags(&point.tags);
                 let row = BatchPoint {
                     fields: point.fields.iter().map(as_json).collect::<Fields>(),
                     tags: tags.clone(),
@@ -114,7 +114,7 @@ impl GroupBy {
         }
     }
 
-    fn of(&self, tags: &Tags) -> Tags {
+    fn group_tags(&self, tags: &Tags) -> Tags {
         match self {
             Self::All => tags.clone(),
             Self::Tags(names) => {

@@ -90,7 +90,7 @@ fn timeline(rows: &[TimelineRow]) -> String {
     };
     let runs: Vec<&[TimelineRow]> =
         rows.chunk_by(is_same).filter(|run| shows_all || !run[0].is_match).collect();
-    let cells: Vec<Cells> = runs.iter().take(MAX_ROWS).map(|run| Cells::of(run)).collect();
+    let cells: Vec<Cells> = runs.iter().take(MAX_ROWS).map(|run| Cells::from_rows(run)).collect();
     let length = |text: &String| text.chars().count();
     let times = cells.iter().map(|cells| length(&cells.at)).max().unwrap_or(0);
     let width =
@@ -132,7 +132,7 @@ struct Cells {
 
 impl Cells {
     /// Combines rows that differ only in their time.
-    fn of(run: &[TimelineRow]) -> Self {
+    fn from_rows(run: &[TimelineRow]) -> Self {
         let cell = |lines: &[String]| match lines {
             [] => vec!["-".to_owned()],
             lines => lines.iter().flat_map(|line| wrap(line)).collect(),

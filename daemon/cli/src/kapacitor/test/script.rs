@@ -131,7 +131,7 @@ fn default_dbrp(plan: &Plan) -> (Str, Str) {
 /// `post`, clusters for `kafka`.
 fn sections(endpoints: &[Str], clusters: &[Str]) -> Sections {
     let elements = |key: &'static str, names: &[Str]| {
-        let element = |name: &Str| Options::of_section([(key, (&**name).into())].into());
+        let element = |name: &Str| Options::for_section([(key, (&**name).into())].into());
         names.iter().map(element).collect::<Vec<_>>()
     };
     let all = [("httppost", elements("endpoint", endpoints)), ("kafka", elements("id", clusters))];

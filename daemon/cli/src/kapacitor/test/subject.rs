@@ -21,7 +21,7 @@ pub(super) enum Origin<'a> {
 }
 
 impl<'a> Origin<'a> {
-    pub(super) fn of(name: &'a str) -> Self {
+    pub(super) fn from_name(name: &'a str) -> Self {
         let path = Path::new(name);
         if name.contains('/') || folder::takes(TASKS, path) {
             Self::File(path)
@@ -46,14 +46,14 @@ pub(super) struct Subject {
 
 impl Subject {
     /// A task of a member. Its values for the vars of an earlier script are dropped.
-    pub(super) fn of_task(id: &str, rule: Rule) -> Self {
+    pub(super) fn from_task(id: &str, rule: Rule) -> Self {
         Self { id: id.to_owned(), rule, name: format!("task {id}"), template: None, holder: None }
             .without_unknown_vars()
     }
 
     pub(super) async fn fetch(call: &Call, id: &str) -> Result<Self, Failure> {
         match call.client()?.find(&["tasks", id]).await? {
-            Some(rule) => Ok(Self::of_task(id, rule)),
+            Some(rule) => Ok(Self::from_task(id, rule)),
             None => Err(format!("the member has no task {id}: see `kapacitor list tasks`").into()),
         }
     }

@@ -210,7 +210,7 @@ impl Suite {
     pub(super) fn origin(&self) -> Origin<'_> {
         match &self.script {
             Some(path) => Origin::File(path),
-            None => Origin::of(self.task.as_deref().unwrap_or_default()),
+            None => Origin::from_name(self.task.as_deref().unwrap_or_default()),
         }
     }
 }
@@ -348,8 +348,8 @@ struct SentenceOrKeys<T>(&'static str, PhantomData<T>);
 /// A list entry that may be a string or a map.
 trait Entry: Sized {
     type Keys: for<'de> Deserialize<'de>;
-    fn of_sentence(sentence: &str) -> Result<Self, String>;
-    fn of_keys(keys: Self::Keys) -> Result<Self, String>;
+    fn from_sentence(sentence: &str) -> Result<Self, String>;
+    fn from_keys(keys: Self::Keys) -> Result<Self, String>;
 }
 
 impl<'de, T: Entry> Visitor<'de> for SentenceOrKeys<T> {
@@ -360,23 +360,23 @@ impl<'de, T: Entry> Visitor<'de> for SentenceOrKeys<T> {
     }
 
     fn visit_str<E: de::Error>(self, text: &str) -> Result<T, E> {
-        T::of_sentence(text).map_err(E::custom)
+        T::from_sentence(text).map_err(E::custom)
     }
 
     fn visit_map<A: MapAccess<'de>>(self, map: A) -> Result<T, A::Error> {
         let keys = T::Keys::deserialize(MapAccessDeserializer::new(map))?;
-        T::of_keys(keys).map_err(de::Error::custom)
+        T::from_keys(keys).map_err(de::Error::custom)
     }
 }
 
 impl Entry for Source {
     type Keys = File;
 
-    fn of_sentence(sentence: &str) -> Result<Self, String> {
+    fn from_sentence(sentence: &str) -> Result<Self, String> {
         Line::read(sentence).map(Self::Line)
     }
 
-    fn of_keys(file: File) -> Result<Self, String> {
+    fn from_keys(file: File) -> Result<Self, String> {
         Ok(Self::File(file))
     }
 }
@@ -408,11 +408,11 @@ enum OneOrMore {
 impl Entry for Alert {
     type Keys = AlertKeys;
 
-    fn of_sentence(sentence: &str) -> Result<Self, String> {
+    fn from_sentence(sentence: &str) -> Result<Self, String> {
         Self::read(sentence)
     }
 
-    fn of_keys(keys: AlertKeys) -> Result<Self, String> {
+    fn from_keys(keys: AlertKeys) -> Result<Self, String> {
         let AlertKeys { alert, message, details, to } = keys;
         let to = to.map(|to| match to {
             OneOrMore::One(one) => vec![one],

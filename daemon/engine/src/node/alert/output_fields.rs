@@ -47,7 +47,7 @@ impl Additions {
         let tags = self.tags(batch.group.tags(), event);
         let names = tags.iter().map(|(key, _)| key.clone()).collect();
         let dimensions = Dimensions { by_name: batch.group.dimensions().by_name, tags: names };
-        let group = Group::of(&dimensions, &batch.name, &tags);
+        let group = Group::new(&dimensions, &batch.name, &tags);
         Batch { group, ..map_points(batch, |point| self.to_point(point, event)) }
     }
 }

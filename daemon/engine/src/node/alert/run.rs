@@ -120,7 +120,7 @@ impl AlertNode {
     /// Compiles conditions and templates, and checks the handlers.
     pub(super) fn start(alert: Arc<Alert>, start: &StartContext<'_>) -> Result<Self, String> {
         let settings = start.settings;
-        let source = Source::of_node(settings.replay.as_deref(), &settings.task_id, start.name);
+        let source = Source::for_node(settings.replay.as_deref(), &settings.task_id, start.name);
         let conditions = Conditions::compile(&alert, settings)?;
         let templates = Templates::parse(&alert, &settings.zone)?;
         let error = "alert flap thresholds are percentages and should be between 0 and 1";
@@ -324,7 +324,7 @@ impl RunningNode for AlertNode {
             evaluator.end_no_data(point, out);
         }
         let is_late = states.is_late(point, evaluator, out.timing());
-        let slot = states.of(point, evaluator, out);
+        let slot = states.slot_mut(point, evaluator, out);
         let judgement = evaluator.judge(point, slot, point, out);
         // The count of a `deadman` that has had no points lacks all tags.
         if self.is_observer && !point.tags.is_empty() {
@@ -348,14 +348,14 @@ impl RunningNode for AlertNode {
     }
 
     fn barrier(&mut self, group: &Group, time: Time, out: &mut Out<'_>) {
-        for tracked in self.states.of_group(group) {
+        for tracked in self.states.in_group_mut(group) {
             self.evaluator.pass_time(&mut tracked.slot, time, out);
         }
         out.barrier(group, time);
     }
 
     fn rewind(&mut self, group: &Group, by: Duration) {
-        for state in self.states.of_group(group).filter_map(|tracked| tracked.slot.as_mut()) {
+        for state in self.states.in_group_mut(group).filter_map(|tracked| tracked.slot.as_mut()) {
             state.history.rewind(by);
             state.pending.iter_mut().for_each(|pending| pending.rewind(by));
             state.kept.iter_mut().for_each(|kept| kept.rewind(by));
@@ -367,7 +367,7 @@ impl RunningNode for AlertNode {
         self.note_data(&batch.group, batch.tmax, out);
         let Self { states, evaluator, .. } = self;
         let whole = PointView { tags: batch.group.tags(), time: batch.tmax, ..worst };
-        let slot = states.of(whole, evaluator, out);
+        let slot = states.slot_mut(whole, evaluator, out);
         let mut lowest = None;
         let mut highest = Level::Ok;
         let mut undecided = [true; 3];

@@ -53,7 +53,7 @@ impl SharedTags {
         }
     }
 
-    pub(super) fn of(&self, group: &Group) -> impl Iterator<Item = &(Str, Str)> {
+    pub(super) fn for_group(&self, group: &Group) -> impl Iterator<Item = &(Str, Str)> {
         let latest = self.groups.get(group).into_iter();
         latest.flat_map(|latest| latest.current.iter().filter(|tag| has(&latest.previous, tag)))
     }

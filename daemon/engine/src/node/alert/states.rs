@@ -114,7 +114,7 @@ codec!(States { name, groups, ids });
 impl States {
     /// Returns the state for the alert id of this data. An interruption before the data resets
     /// `.for()`.
-    pub(super) fn of(
+    pub(super) fn slot_mut(
         &mut self,
         point: PointView<'_>,
         node: &Evaluator,
@@ -173,7 +173,7 @@ impl States {
     }
 
     /// The states of all alert ids in a group.
-    pub(super) fn of_group(&mut self, group: &Group) -> impl Iterator<Item = &mut Tracked> {
+    pub(super) fn in_group_mut(&mut self, group: &Group) -> impl Iterator<Item = &mut Tracked> {
         let ids = self.ids.as_mut().and_then(|ids| ids.get_mut(group));
         let by_id = ids.into_iter().flat_map(FxHashMap::values_mut);
         self.groups.get_mut(group).into_iter().chain(by_id)

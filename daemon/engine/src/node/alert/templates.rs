@@ -215,8 +215,8 @@ impl Templates {
     pub(super) fn details(&self, data: &TemplateData<'_>, errors: &mut Vec<String>) -> Details {
         let before = errors.len();
         match (self.details.render(data, errors), errors.get(before)) {
-            (Some(text), _) => Details::of_text(text),
-            (None, Some(error)) => Details::of_plain(error),
+            (Some(text), _) => Details::from_html(text),
+            (None, Some(error)) => Details::from_plain_text(error),
             (None, None) => Details::Default(Arc::clone(data.server)),
         }
     }

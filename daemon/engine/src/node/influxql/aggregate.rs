@@ -93,7 +93,7 @@ impl Aggregator {
         }
     }
 
-    fn of_batch(&self, batch: &Batch, out: &mut Out<'_>) -> Option<Outcome<usize>> {
+    fn reduce_batch(&self, batch: &Batch, out: &mut Out<'_>) -> Option<Outcome<usize>> {
         let mut accumulator = Accumulator::default();
         for (index, point) in views(batch).enumerate() {
             self.add(&mut accumulator, point, || index, out);
@@ -101,16 +101,16 @@ impl Aggregator {
         accumulator.finish(self.function)
     }
 
-    fn of_column(&self, batch: &ColumnBatch<'_>, out: &mut Out<'_>) -> Option<Outcome<usize>> {
+    fn reduce_column(&self, batch: &ColumnBatch<'_>, out: &mut Out<'_>) -> Option<Outcome<usize>> {
         let ColumnBatch { name, group, .. } = *batch;
         let column = batch.column(&self.reading);
         if let Some(floats) = column.floats()
-            && let Some(accumulator) = Accumulator::of_floats(self.function, floats)
+            && let Some(accumulator) = Accumulator::from_floats(self.function, floats)
         {
             return accumulator.finish(self.function);
         }
         let mut accumulator = Accumulator::default();
-        if let Some(Shortlist { function, indexes }) = shortlist::of(self.function, column) {
+        if let Some(Shortlist { function, indexes }) = shortlist::build(self.function, column) {
             for Entry { index, time, tags, value } in column.entries_at(&indexes) {
                 accumulator.add(function, &value?, time, tags, || index);
             }
@@ -194,7 +194,7 @@ impl RunningNode for AggregateNode {
             &batch.name,
             &batch.group,
             batch.tmax,
-            |aggregator, out| aggregator.of_batch(batch, out),
+            |aggregator, out| aggregator.reduce_batch(batch, out),
             point_at,
             out,
         );
@@ -208,7 +208,7 @@ impl RunningNode for AggregateNode {
             name,
             group,
             tmax,
-            |aggregator, out| aggregator.of_column(batch, out),
+            |aggregator, out| aggregator.reduce_column(batch, out),
             point_at,
             out,
         );

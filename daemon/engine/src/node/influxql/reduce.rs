@@ -148,7 +148,7 @@ impl Codec for Key {
     }
 
     fn decode(from: &mut Decoder<'_>) -> Decoded<Self> {
-        from.read().map(|value| Self::of(&value))
+        from.read().map(|value| Self::from_value(&value))
     }
 
     fn heap_bytes(&self) -> usize {
@@ -157,7 +157,7 @@ impl Codec for Key {
 }
 
 impl Key {
-    fn of(value: &Value) -> Self {
+    fn from_value(value: &Value) -> Self {
         match value {
             // Adding 0 makes 0 and -0 the same key.
             Value::Float(f) => Self::Number((f + 0.0).to_bits()),
@@ -172,7 +172,7 @@ impl Key {
 impl Accumulator<usize> {
     /// The state after these values, if the function only does arithmetic. Much faster than adding
     /// them one by one.
-    pub(super) fn of_floats(
+    pub(super) fn from_floats(
         function: Aggregate,
         floats: impl ExactSizeIterator<Item = f64>,
     ) -> Option<Self> {
@@ -226,7 +226,7 @@ impl<P> Accumulator<P> {
                 self.samples.push(sample());
             }
             Aggregate::Distinct => {
-                let is_new = self.seen.insert(Key::of(value));
+                let is_new = self.seen.insert(Key::from_value(value));
                 if is_new {
                     self.samples.push(sample());
                 }

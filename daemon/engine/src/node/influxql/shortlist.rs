@@ -15,7 +15,7 @@ pub(super) struct Shortlist {
 }
 
 /// Returns `None` if the function needs all points.
-pub(super) fn of(function: Aggregate, column: &Column) -> Option<Shortlist> {
+pub(super) fn build(function: Aggregate, column: &Column) -> Option<Shortlist> {
     // The time of a result depends on whether there is only one point.
     let keys = || column.sort_keys().filter(|keys| keys.len() > 1);
     let indexes = match function {

@@ -104,7 +104,7 @@ mod tests {
         let group = |host: usize| {
             let tags: Tags = [("host".into(), host.to_string().into())].into_iter().collect();
             let dimensions = Dimensions { by_name: false, tags: vec!["host".into()] };
-            Group::of(&dimensions, &"m".into(), &tags)
+            Group::new(&dimensions, &"m".into(), &tags)
         };
         let mut all = Specific::default();
         let push = |all: &mut Specific, host: usize, time: i64| {

@@ -76,10 +76,10 @@ impl Select {
         if !word(&text, &statement[0]).eq_ignore_ascii_case("SELECT") {
             return Err(format!("query is not a select statement {:?}", text.trim()));
         }
-        Self::of(&text, statement)
+        Self::from_tokens(&text, statement)
     }
 
-    fn of(text: &str, tokens: &[Token]) -> Result<Self, String> {
+    fn from_tokens(text: &str, tokens: &[Token]) -> Result<Self, String> {
         let clauses = clauses(text, tokens)?;
         let find = |name: &str| clauses.iter().position(|(clause, _)| *clause == name);
         let end = tokens.last().map_or(0, |token| token.end);
@@ -166,7 +166,7 @@ fn sources(text: &str, tokens: &[Token]) -> Result<Vec<(String, String)>, String
         rest = others.get(1..).unwrap_or_default();
         if first.kind == TokenKind::Symbol('(') {
             let inner = source.get(1..source.len().saturating_sub(1)).unwrap_or_default();
-            found.append(&mut Select::of(text, inner)?.sources);
+            found.append(&mut Select::from_tokens(text, inner)?.sources);
             continue;
         }
         let parts: Vec<String> = source

@@ -60,7 +60,7 @@ impl HostRight {
     }
 
     /// The right of the caller, unless the request `declines` it.
-    pub fn of(&self, caller: &Caller, declines: bool) -> Self {
+    pub fn for_caller(&self, caller: &Caller, declines: bool) -> Self {
         let is_full = !declines && (self.is_full || caller.may_run_programs());
         let remedy = if declines { "" } else { REMEDY };
         Self { is_full, author: caller.author(), remedy, ..self.clone() }

@@ -12,7 +12,7 @@ pub(super) fn recover(
     dir: &Path,
     replay: &mut dyn FnMut(Position, u8, &[u8]),
 ) -> Result<Segments, OpenJournalError> {
-    let ids = segment::list(dir).map_err(FileError::of("open the journal in", dir))?;
+    let ids = segment::list(dir).map_err(FileError::wrap("open the journal in", dir))?;
     if let Some(id) = range::missing(dir, &ids) {
         let file = segment::path(dir, id);
         tracing::warn!(service = "storage", file = %file.display(), "a segment of the journal is missing: {LOST}");
@@ -27,7 +27,7 @@ pub(super) fn recover(
         let path = segment::path(dir, id);
         let damaged =
             |damage| OpenJournalError::Damaged { dir: dir.to_owned(), file: path.clone(), damage };
-        let bytes = std::fs::read(&path).map_err(FileError::of("read", &path))?;
+        let bytes = std::fs::read(&path).map_err(FileError::wrap("read", &path))?;
         let header = decode_header(&bytes).ok_or_else(|| damaged(Damage::Header))?;
         if header.number != id.0 {
             return Err(damaged(Damage::OtherSegment(header.number)));
@@ -45,7 +45,7 @@ pub(super) fn recover(
         let scan = scan(&bytes, replay).map_err(damaged)?;
         if !scan.ended {
             segment::end(&path, id, Position(scan.next), scan.end as u64)
-                .map_err(FileError::of("write", &path))?;
+                .map_err(FileError::wrap("write", &path))?;
         }
         found.next = Position(scan.next.max(1));
         found.sealed.push_back(id);

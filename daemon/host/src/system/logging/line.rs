@@ -20,7 +20,7 @@ pub(super) struct Line {
 
 impl Line {
     /// The line has the `fields` of the event's span, then its own.
-    pub(super) fn of(event: &Event<'_>, mut fields: Fields) -> Self {
+    pub(super) fn from_event(event: &Event<'_>, mut fields: Fields) -> Self {
         event.record(&mut fields);
         if !fields.others.iter().any(|(name, _)| *name == "service")
             && let Some(service) = service_of(event.metadata().target())
@@ -128,7 +128,7 @@ enum FieldValue {
 }
 
 impl Fields {
-    pub(super) fn of_span(attributes: &Attributes<'_>) -> Self {
+    pub(super) fn from_span(attributes: &Attributes<'_>) -> Self {
         let mut fields = Self::default();
         attributes.record(&mut fields);
         fields

@@ -103,10 +103,10 @@ fn a_message_has_its_news_and_the_alerts_that_earlier_messages_have_reported() {
         ("2030", "a 2000"),
         ("50", ""),
     ] {
-        let found = Incident::of_message(incidents.clone(), GROUP, second(composed));
+        let found = Incident::reported_by_message(incidents.clone(), GROUP, second(composed));
         assert_eq!(describe(&found), expect, "{composed}");
     }
-    assert_eq!(Incident::of_message(incidents, "t/pager:dc=south", second("130")), []);
+    assert_eq!(Incident::reported_by_message(incidents, "t/pager:dc=south", second("130")), []);
 }
 
 #[test]
@@ -119,7 +119,7 @@ fn a_message_has_its_alerts_whatever_the_clocks_of_their_hosts_say() {
         raised("330", "new:C@330>pager@331"),
         raised("340", "later:C@100>pager@341"),
     ]);
-    let found = Incident::of_message(incidents, GROUP, second("330"));
+    let found = Incident::reported_by_message(incidents, GROUP, second("330"));
     assert_eq!(describe(&found), "behind 60 160, new 330, ahead 540");
 }
 

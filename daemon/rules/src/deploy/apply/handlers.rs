@@ -30,7 +30,7 @@ struct Existing {
 }
 
 impl Existing {
-    fn of(state: &SpecState) -> Option<Self> {
+    fn from_state(state: &SpecState) -> Option<Self> {
         let spec = HandlerSpec::from_json(state.value.as_ref()?.as_bytes()).ok()?;
         Some(Self {
             spec,
@@ -39,7 +39,7 @@ impl Existing {
     }
 
     fn origin(&self) -> Origin<'_> {
-        Origin::of(self.is_loaded, self.spec.managed.is_some(), &self.spec.set)
+        Origin::new(self.is_loaded, self.spec.managed.is_some(), &self.spec.set)
     }
 }
 
@@ -146,7 +146,7 @@ async fn existing(runner: &Runner) -> TaskResult<BTreeMap<HandlerId, Existing>> 
         .look(look)
         .await
         .map_err(|_| TaskError::Failed("this member is shutting down".into()))?;
-    let handlers = states.iter().filter_map(Existing::of);
+    let handlers = states.iter().filter_map(Existing::from_state);
     Ok(handlers
         .map(|handler| ((handler.spec.topic.clone(), handler.spec.id.clone()), handler))
         .collect())

@@ -24,7 +24,7 @@ pub(crate) enum Origin<'a> {
 }
 
 impl<'a> Origin<'a> {
-    pub(crate) fn of(is_loaded: bool, is_managed: bool, set: &'a str) -> Self {
+    pub(crate) fn new(is_loaded: bool, is_managed: bool, set: &'a str) -> Self {
         match set {
             _ if is_loaded => Self::LoadDirectory,
             _ if is_managed => Self::Operator,
@@ -42,7 +42,10 @@ pub(crate) struct Scope<'a> {
 }
 
 impl<'a> Scope<'a> {
-    pub(crate) fn of(request: &'a ApplyRequest, right: &'a HostRight) -> TaskResult<Self> {
+    pub(crate) fn from_request(
+        request: &'a ApplyRequest,
+        right: &'a HostRight,
+    ) -> TaskResult<Self> {
         let checked = match request.set.len() {
             0 if request.prune || request.adopt => Err("prune and adopt need a set".to_owned()),
             0 => Ok(()),

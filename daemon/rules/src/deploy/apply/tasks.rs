@@ -262,12 +262,12 @@ impl TaskPlan<'_> {
 
     fn template_origin<'t>(&self, template: &'t TaskTemplate) -> Origin<'t> {
         let is_loaded = self.loaded.contains(&SpecKey::template(&template.id));
-        Origin::of(is_loaded, template.managed.is_some(), &template.set)
+        Origin::new(is_loaded, template.managed.is_some(), &template.set)
     }
 
     fn task_origin<'t>(&self, task: &'t TaskDefinition) -> Origin<'t> {
         let is_loaded = self.loaded.contains(&SpecKey::task(&task.id));
-        Origin::of(is_loaded, task.managed.is_some(), &task.set)
+        Origin::new(is_loaded, task.managed.is_some(), &task.set)
     }
 }
 

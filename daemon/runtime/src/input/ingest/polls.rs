@@ -92,7 +92,7 @@ impl Polls {
         let arrived = clock::now();
         for point in points {
             let first = Push { newest: point.time, arrived, is_unordered: false };
-            let push = status.pushes.entry(SeriesKey::of(point)).or_insert(first);
+            let push = status.pushes.entry(SeriesKey::from_point(point)).or_insert(first);
             push.is_unordered |= point.time < push.newest;
             push.newest = push.newest.max(point.time);
             push.arrived = arrived;

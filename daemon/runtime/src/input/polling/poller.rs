@@ -140,7 +140,7 @@ impl Poller {
             let pushes = &self.ingest.polls.status(&self.dbrp).pushes;
             let is_left =
                 |push: &Push| push.is_unordered && now.since(push.arrived) < PUSH_INTERVAL;
-            current.retain(|point| !pushes.get(&SeriesKey::of(point)).is_some_and(is_left));
+            current.retain(|point| !pushes.get(&SeriesKey::from_point(point)).is_some_and(is_left));
         }
 
         for (measurement, (count, newest)) in &new {

@@ -78,7 +78,7 @@ impl CrashGuard {
         let mut options = OpenOptions::new();
         options.read(true).write(true).create(true).truncate(false).mode(0o600);
         let path = directory.join(FILE);
-        let failed = FileError::of("open", &path);
+        let failed = FileError::wrap("open", &path);
         let file = options.open(&path).map_err(&failed)?;
         let mut left = Vec::new();
         (&file).take(MAX_BYTES).read_to_end(&mut left).map_err(&failed)?;

@@ -57,7 +57,7 @@ async fn run(program: &str, args: &[String], data: &[u8]) -> Result<(), Outcome>
         let output = output.lock().unwrap_or_else(PoisonError::into_inner);
         String::from_utf8_lossy(&output).trim().to_owned()
     });
-    let output = Secrets::of_arguments(args).screen(output.join(" ").trim());
+    let output = Secrets::from_arguments(args).screen(output.join(" ").trim());
     Err(retryable(format!("{program} ended with {status}: {output}")))
 }
 

@@ -26,7 +26,7 @@ pub(crate) struct Secrets(Vec<String>);
 
 impl Secrets {
     /// The values of a section's secret keys, and of the handler's options that replace them.
-    pub(super) fn of_handler(kind: &HandlerKind, options: &Options, element: &Options) -> Self {
+    pub(super) fn for_handler(kind: &HandlerKind, options: &Options, element: &Options) -> Self {
         let keys = kind.section.iter().flat_map(|section| section.keys);
         let names = keys.filter(|key| key.is_secret()).map(|key| key.name);
         let values = names.flat_map(|name| [options.get(name), element.get(name)]).flatten();
@@ -39,7 +39,7 @@ impl Secrets {
 
     /// The arguments of a program. Those with spaces are left out: they are scripts for a shell,
     /// and contain the messages that they print.
-    pub(super) fn of_arguments(arguments: &[String]) -> Self {
+    pub(super) fn from_arguments(arguments: &[String]) -> Self {
         let mut secrets = Self::default();
         arguments
             .iter()
@@ -144,7 +144,7 @@ mod tests {
         let options = json!({"routing-key": "key0fHandler"});
         let action = Action::parse("pagerduty2", options.as_object().expect("an object"));
         let Action { kind, options } = action.expect("valid");
-        let element = Options::of_section([("routing-key", json!("r-o-u-t"))].into());
+        let element = Options::for_section([("routing-key", json!("r-o-u-t"))].into());
         let url = "http://example.com/hook/T0123456789abcdef?sig=a%2Bb-c".parse().expect("a URL");
         let mut request = Request::new(Method::POST, url);
         for (name, value) in [
@@ -154,7 +154,7 @@ mod tests {
         ] {
             request.headers_mut().insert(name, value.parse().expect("a value"));
         }
-        let secrets = Secrets::of_handler(kind, &options, &element).with_request(&request);
+        let secrets = Secrets::for_handler(kind, &options, &element).with_request(&request);
         for (text, is_shown) in [
             ("channel_not_found", true),
             ("example.com expects application/json and a bearer token for this hook", true),

@@ -71,7 +71,7 @@ impl Services {
                 external_url: &self.external_url,
                 now: clock::now(),
             })?;
-            let secrets = Secrets::of_handler(kind, options, section);
+            let secrets = Secrets::for_handler(kind, options, section);
             self.send(request, section, secrets, privileged).await
         };
         attempt.await.unwrap_or_else(permanent)
@@ -220,7 +220,7 @@ impl Services {
     }
 
     /// The client and request for an `httpPost` node.
-    pub(crate) async fn of_node(
+    pub(crate) async fn prepare_http_post(
         &self,
         request: HttpPost,
     ) -> Result<(reqwest::Client, Http), String> {

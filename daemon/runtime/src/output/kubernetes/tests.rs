@@ -105,7 +105,7 @@ fn a_pod_finds_its_service_account() {
         std::fs::write(account.path().join(name), text).expect("written");
     }
     let address = |host: &str| [Some(host.to_owned()), Some("443".to_owned())];
-    let access = Access::of_pod(account.path(), address("fd00::1")).expect("complete");
+    let access = Access::from_pod(account.path(), address("fd00::1")).expect("complete");
     assert_eq!(
         (&*access.token, &access.servers[..]),
         ("t0k", &["https://[fd00::1]:443".to_owned()][..])
@@ -113,8 +113,8 @@ fn a_pod_finds_its_service_account() {
     assert_eq!(access.trust, Trust::Only(b"PEM".to_vec()));
     let error = |of: Result<Access, String>| of.err().expect("refused");
     assert!(
-        error(Access::of_pod(account.path(), [None, None]))
+        error(Access::from_pod(account.path(), [None, None]))
             .contains("not running in a Kubernetes pod")
     );
-    assert!(error(Access::of_pod(Path::new("/none"), address("h"))).contains("/none/token"));
+    assert!(error(Access::from_pod(Path::new("/none"), address("h"))).contains("/none/token"));
 }

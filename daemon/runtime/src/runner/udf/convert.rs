@@ -59,7 +59,7 @@ pub(super) fn asks(data: &Data) -> Vec<Ask> {
             let message = Point {
                 database: point.database.to_string(),
                 retention_policy: point.retention_policy.to_string(),
-                ..of_point(&point.name, group, &point.tags, &point.fields, point.time)
+                ..build_point(&point.name, group, &point.tags, &point.fields, point.time)
             };
             vec![Ask::Point(message)]
         }
@@ -79,14 +79,14 @@ pub(super) fn asks(data: &Data) -> Vec<Ask> {
             };
             let end = End { name: name_text, group: id, tmax: tmax.0, tags, by_name };
             let point =
-                |p: &BatchPoint| Ask::Point(of_point(name, group, &p.tags, &p.fields, p.time));
+                |p: &BatchPoint| Ask::Point(build_point(name, group, &p.tags, &p.fields, p.time));
             let points = points.iter().map(point);
             std::iter::once(Ask::Begin(begin)).chain(points).chain([Ask::End(end)]).collect()
         }
     }
 }
 
-fn of_point(name: &Str, group: &Group, tags: &Tags, fields: &Fields, time: Time) -> Point {
+fn build_point(name: &Str, group: &Group, tags: &Tags, fields: &Fields, time: Time) -> Point {
     let dimensions = group.dimensions();
     let mut point = Point {
         time: time.0,
@@ -147,7 +147,7 @@ impl BatchAssembler {
                 let dimensions = Dimensions { by_name: point.by_name, tags: dimensions };
                 let name = Str::from(point.name);
                 let tags = tags(point.tags);
-                let group = Group::of(&dimensions, &name, &tags);
+                let group = Group::new(&dimensions, &name, &tags);
                 let database = point.database.into();
                 let retention_policy = point.retention_policy.into();
                 let time = Time(point.time);
@@ -169,7 +169,7 @@ impl BatchAssembler {
                 let tags = tags(end.tags);
                 let names = tags.iter().map(|(name, _)| name.clone()).collect();
                 let dimensions = Dimensions { by_name: begin.by_name, tags: names };
-                let group = Group::of(&dimensions, &name, &tags);
+                let group = Group::new(&dimensions, &name, &tags);
                 let tmax = Time(end.tmax);
                 let points = points.into();
                 Ok(Some(Data::Batch(Batch { name, group, tmax, points })))

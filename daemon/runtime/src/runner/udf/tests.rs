@@ -147,7 +147,7 @@ async fn batches_round_trip_and_rejected_options_are_reported() {
     let mut relay = agent(&functions, Vec::new());
     let tags: Tags = [("host".into(), "a".into())].into_iter().collect();
     let dimensions = model::Dimensions { by_name: true, tags: vec!["host".into()] };
-    let group = Group::of(&dimensions, &"cpu".into(), &tags);
+    let group = Group::new(&dimensions, &"cpu".into(), &tags);
     let values = [Value::Float(-0.0), Value::Int(-1), Value::Str("s".into()), Value::Bool(true)];
     let fields = ["f", "i", "s", "b"].map(Into::into).into_iter().zip(values).collect();
     let points = [BatchPoint { fields, tags, time: Time(5) }];

@@ -89,7 +89,7 @@ impl Stopwatch {
     pub(super) fn start(&mut self, now: Duration) {
         self.started = now;
         if self.read + PRECISION < now {
-            self.cpu = cpu::of_thread();
+            self.cpu = cpu::thread_time();
             self.read = now;
         }
     }
@@ -100,7 +100,7 @@ impl Stopwatch {
         if passed < PRECISION {
             return passed;
         }
-        passed.min(cpu::of_thread().saturating_sub(self.cpu))
+        passed.min(cpu::thread_time().saturating_sub(self.cpu))
     }
 }
 
@@ -143,6 +143,6 @@ mod tests {
         let mut stopwatch = Stopwatch::default();
         let now = clock::elapsed();
         stopwatch.start(now);
-        assert!(stopwatch.cost(now + Duration::from_hours(1)) <= cpu::of_thread());
+        assert!(stopwatch.cost(now + Duration::from_hours(1)) <= cpu::thread_time());
     }
 }

@@ -100,7 +100,7 @@ fn take_downtime_for_silence(world: &mut World) {
     let node = &mut world.nodes[0];
     let now = member::Now { elapsed: Duration::ZERO, wall: node.wall(world.now) };
     let (bytes, _) = &node.disk.snapshots["t0"];
-    let times = SnapshotTimes::of(bytes).unwrap();
+    let times = SnapshotTimes::from_snapshot(bytes).unwrap();
     let stored =
         StoredSnapshot { bytes: bytes.clone().into(), times, origin: SnapshotOrigin::Peer };
 

@@ -38,8 +38,8 @@ fn lines(spec: &str) -> BTreeSet<String> {
         serde_yaml::from_str(spec).unwrap_or_else(|error| panic!("{spec}: {error}"));
     let mut resource = KapacitorCluster::new("demo", spec);
     resource.metadata.namespace = Some("ns".to_owned());
-    let desired =
-        Desired::of(&resource, "kapacitord:1", true).unwrap_or_else(|error| panic!("{error}"));
+    let desired = Desired::from_resource(&resource, "kapacitord:1", true)
+        .unwrap_or_else(|error| panic!("{error}"));
     let all = children(&desired, "key", 3, "system");
     let mut lines = BTreeSet::new();
     let mut put = |kind: &str, child: Value| flatten(kind, &child, &mut lines);

@@ -6,7 +6,7 @@ use crate::crd::KapacitorClusterSpec;
 /// `expect` is a part of the refusal.
 fn check(spec: &str, expect: Option<&str>) {
     let spec: KapacitorClusterSpec = serde_yaml::from_str(spec).expect("a spec");
-    let got = Desired::of(&KapacitorCluster::new("demo", spec.clone()), "k:1", true);
+    let got = Desired::from_resource(&KapacitorCluster::new("demo", spec.clone()), "k:1", true);
     match (got, expect) {
         (Ok(_), None) => {}
         (Err(why), Some(part)) if why.to_string().contains(part) => {}

@@ -54,8 +54,8 @@ fn what_reaches_out_of_the_pod_is_refused_by_name() {
         let spec: KapacitorClusterSpec =
             serde_yaml::from_str(&format!("podTemplate: {template}")).expect("a spec");
         let resource = KapacitorCluster::new("demo", spec);
-        Desired::of(&resource, "k:1", true).unwrap_or_else(|why| panic!("{template}: {why}"));
-        match (Desired::of(&resource, "k:1", false), refused) {
+        Desired::from_resource(&resource, "k:1", true).unwrap_or_else(|why| panic!("{template}: {why}"));
+        match (Desired::from_resource(&resource, "k:1", false), refused) {
             (Ok(_), None) => {}
             (Err(why), Some(field)) => {
                 let why = why.to_string();

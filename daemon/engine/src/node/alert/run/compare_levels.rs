@@ -57,7 +57,7 @@ impl AlertNode {
         let before = self.differences.take().map(|before| before.alerts).unwrap_or_default();
         let mut alerts = BTreeMap::new();
         for topic in self.evaluator.topics() {
-            let on = levels.of(&self.evaluator.source, topic);
+            let on = levels.for_source(&self.evaluator.source, topic);
             for (id, group, level) in self.differing(&on).into_iter().take(MAX_DIFFERENCES) {
                 let id = Str::from(id);
                 let key = (topic.clone(), id.clone());
@@ -157,7 +157,7 @@ impl AlertNode {
         let body = self.correction(difference, subject, out);
         let Some(mut body) = body.filter(|body| body.id == *id) else { return };
         body.message = format!("{id} is {}", body.level).into();
-        body.details = Details::of_plain(&body.message);
+        body.details = Details::from_plain_text(&body.message);
         if let Some(origin) = origin {
             body.data.annotations = origin.annotations;
         }

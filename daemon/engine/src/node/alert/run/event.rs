@@ -17,7 +17,7 @@ impl Evaluator {
     /// The tags that an alert gains if it begins with this point. They include those of the point,
     /// unless each point raises an event of its own.
     pub(super) fn gained_tags(&self, point: PointView<'_>) -> Tags {
-        let shared = self.shared_tags.iter().flat_map(|shared| shared.of(point.group));
+        let shared = self.shared_tags.iter().flat_map(|shared| shared.for_group(point.group));
         let shared = shared.filter(|(name, _)| point.tags.get(name).is_none());
         let own = point.tags.iter().filter(|(name, _)| {
             self.rules.state_changes_only && point.group.tags().get(name).is_none()
@@ -92,7 +92,7 @@ impl Evaluator {
             fields: fields.clone(),
             recoverable: !self.alert.no_recoveries,
             series: of.batch.map_or(Series::Point, |batch| {
-                Series::Rows(Arc::new([SeriesRow::of_batch(batch)]))
+                Series::Rows(Arc::new([SeriesRow::from_batch(batch)]))
             }),
             annotations,
             gained_tags: state.gained.clone(),

@@ -58,18 +58,18 @@ impl AlertNode {
         let all = states.iter().filter_map(|(_, tracked)| tracked.slot.as_ref());
         let known: FxHashSet<_> = all.map(|state| &*state.texts.group).collect();
         let orphans = evaluator.topics().flat_map(|topic| {
-            let on = levels.of(&evaluator.source, topic).into_iter();
+            let on = levels.for_source(&evaluator.source, topic).into_iter();
             on.filter(|on| !known.contains(on.group)).map(move |on| (topic, on))
         });
         for (topic, on) in orphans.collect::<Vec<_>>() {
             let Some(state) = out.topic_state(topic, on.id) else { continue };
             let name = &state.origin.name;
             let tags = &state.origin.tags;
-            let group = &Group::of(example.dimensions(), name, tags);
+            let group = &Group::new(example.dimensions(), name, tags);
             if state.level != Level::Ok && group.id() == on.group {
                 let fields = &Fields::empty();
                 let point = PointView { name, group, tags, fields, time: state.time };
-                if let Some(orphan) = states.of(point, evaluator, out) {
+                if let Some(orphan) = states.slot_mut(point, evaluator, out) {
                     orphan.last.forget_arrival();
                 }
                 expiry.watch(group, state.time);
@@ -91,7 +91,7 @@ impl AlertNode {
         }
 
         for (group, newest) in expiry.search(limit) {
-            let alerts = states.of_group(&group).filter_map(|tracked| tracked.slot.as_ref());
+            let alerts = states.in_group_mut(&group).filter_map(|tracked| tracked.slot.as_ref());
             for last in alerts.map(|state| state.last.clone()).collect::<Vec<_>>() {
                 let point = PointView {
                     name: &last.name,
@@ -100,7 +100,7 @@ impl AlertNode {
                     fields: &Fields::empty(),
                     time: newest.plus(limit),
                 };
-                if let Some(state) = states.of(point, evaluator, out) {
+                if let Some(state) = states.slot_mut(point, evaluator, out) {
                     evaluator.end_expired(state, point, limit, out);
                 }
             }

@@ -65,7 +65,7 @@ impl Evaluator {
         let topic = self.topics().next().filter(|_| may_have_one)?;
         let origin = out.topic_state(topic, &self.id(point))?.origin;
         let is_other = origin.source == self.source && *origin.group != point.group.id();
-        is_other.then(|| Group::of(point.group.dimensions(), &origin.name, &origin.tags))
+        is_other.then(|| Group::new(point.group.dimensions(), &origin.name, &origin.tags))
     }
 
     /// Reads the state of an id. An alert without origin, as after an import, becomes this node's,

@@ -108,7 +108,7 @@ impl Measurement {
             let resume = point.time.minus(now.since(since)).minus(overlap);
             let earlier_until = point.time.min(since.minus(USUAL_AGE));
             let series = Series { earlier_until, ..Series::new(&point, resume, now) };
-            this.series.insert(SeriesKey::of(&point), series);
+            this.series.insert(SeriesKey::from_point(&point), series);
         }
         Ok(this)
     }
@@ -126,7 +126,7 @@ impl Measurement {
         self.series.retain(|_, series| oldest <= series.newest);
         for point in self.read_latest(store, after(start)..end).await? {
             let new = || Series::new(&point, oldest, now);
-            let series = self.series.entry(SeriesKey::of(&point)).or_insert_with(new);
+            let series = self.series.entry(SeriesKey::from_point(&point)).or_insert_with(new);
             if series.newest < point.time {
                 series.active_at = now;
             }
@@ -170,7 +170,9 @@ impl Measurement {
             series.is_active(now) && series.resume.max(self.oldest(now)) < start
         });
         separate.extend(overdue.map(|(key, _)| *key));
-        points.retain(|point| !separate.contains(&SeriesKey::of(point)) && self.is_due(point));
+        points.retain(|point| {
+            !separate.contains(&SeriesKey::from_point(point)) && self.is_due(point)
+        });
 
         for batch in self.batches(separate) {
             let start = self.series[&batch[0]].resume.max(self.oldest(now));
@@ -179,7 +181,9 @@ impl Measurement {
                 Extent { times: &(after(start)..until), series: &tags, only_latest: false };
             let mut found = self.query(store, extent, room - points.len()).await?;
             // The query also returns the series that have further tags.
-            found.retain(|point| batch.contains(&SeriesKey::of(point)) && self.is_due(point));
+            found.retain(|point| {
+                batch.contains(&SeriesKey::from_point(point)) && self.is_due(point)
+            });
             points.append(&mut found);
         }
         Ok(points)
@@ -196,7 +200,7 @@ impl Measurement {
         let oldest = self.oldest(now);
         let mut incomplete = FxHashSet::default();
         for point in points {
-            let series = match self.series.entry(SeriesKey::of(point)) {
+            let series = match self.series.entry(SeriesKey::from_point(point)) {
                 Entry::Occupied(known) => known.into_mut(),
                 Entry::Vacant(new) => {
                     // A write whose points are late may begin before the window.
@@ -207,7 +211,7 @@ impl Measurement {
             if series.newest < point.time {
                 series.active_at = now;
                 if point.fields.len() < series.fields {
-                    incomplete.insert(SeriesKey::of(point));
+                    incomplete.insert(SeriesKey::from_point(point));
                 }
             }
         }
@@ -255,7 +259,8 @@ impl Measurement {
         }
 
         for point in points {
-            let series = self.series.get_mut(&SeriesKey::of(&point)).expect("`read` has added it");
+            let series =
+                self.series.get_mut(&SeriesKey::from_point(&point)).expect("`read` has added it");
             let is_new = series.newest < point.time;
             if is_new {
                 series.newest = point.time;
@@ -301,7 +306,7 @@ impl Measurement {
     }
 
     fn is_due(&self, point: &Point) -> bool {
-        self.series[&SeriesKey::of(point)].resume < point.time
+        self.series[&SeriesKey::from_point(point)].resume < point.time
     }
 
     fn oldest(&self, now: Time) -> Time {

@@ -279,7 +279,7 @@ fn polls_are_needed_until_all_wanted_series_are_pushed() {
         lab.run(0..300);
         let push = |(host, newest): (&str, Option<i64>)| {
             let push = Push { newest: at(newest?), arrived: at(290), is_unordered: false };
-            Some((SeriesKey::of(&point(host, 0)), push))
+            Some((SeriesKey::from_point(&point(host, 0)), push))
         };
         let pushes = ["steady0", "steady1"].into_iter().zip(pushed).filter_map(push);
         lab.cursor.note_pushes(&pushes.collect());
