@@ -33,6 +33,14 @@ part_arrival() {
     on_disk polling.py
 }
 
+part sizing 8 'what a member takes for 1 000 and for 10 000 hosts'
+part_sizing() {
+    packages influxdb
+    build kapacitord
+    on_disk sizing.py --hosts 1000
+    on_disk sizing.py --hosts 10000
+}
+
 part counts 6 'instructions and bytes, compared with their recorded values'
 part_counts() {
     packages valgrind

@@ -18,7 +18,7 @@ from report import Report, option_parser
 
 GROUPS = 20
 WAIT = 5  # seconds
-PATIENCE = 300  # seconds
+TIMEOUT = 300  # seconds
 SCRIPT = """dbrp "d"."r"
 stream|from().measurement('ping').groupBy(*)
     |alert().id('{{ index .Tags "host" }}').crit(lambda: "loss" >= 100).topic('t')"""
@@ -34,14 +34,12 @@ def wait_until_reported(receiver, count):
     def reported():
         return {alert['id'] for message in receiver.received('pager') for alert in message.json['alerts']}
 
-    until('%d alerts are reported' % count, lambda: len(reported()) == count, PATIENCE)
+    until('%d alerts are reported' % count, lambda: len(reported()) == count, TIMEOUT)
 
 
 def wait_until_idle(members):
     """Waits until the members have stored and exchanged what they have sent."""
-    until(
-        'no delivery waits', lambda: not any(member.metric('kapacitor_alert_pending') for member in members), PATIENCE
-    )
+    until('no delivery waits', lambda: not any(member.metric('kapacitor_alert_pending') for member in members), TIMEOUT)
 
 
 def highest_cpu(members, seconds):
@@ -55,7 +53,7 @@ def main():
     parser = option_parser(__doc__)
     parser.add_argument('--members', type=int, default=3)
     parser.add_argument('--flood', type=int, default=10_000, help='alerts that begin at once')
-    parser.add_argument('--lasting', type=int, default=100_000, help='alerts that stay on, including the flood')
+    parser.add_argument('--lasting', type=int, default=100_000, help='alerts that keep firing, including the flood')
     parser.add_argument('--seconds', type=int, default=60, help='how long the CPU time is measured')
     options = parser.parse_args()
     receiver = Receiver()
@@ -87,7 +85,8 @@ def main():
     report = Report()
     report.equal('messages for %d alerts' % options.flood, len(messages), GROUPS)
     report.show('the last of them, after `wait`', '%.2f s' % delay)
-    report.show('the busiest member with %d alerts on' % options.lasting, '%.1f %% of a core; %.0f MB' % (cpu, memory))
+    label = 'the busiest member with %d firing alerts' % options.lasting
+    report.show(label, '%.1f %% of a core; %.0f MB' % (cpu, memory))
     return report.status
 
 

@@ -24,7 +24,7 @@ from report import Report, option_parser
 
 EVERY = 10  # seconds between two points of a series, and between two evaluations
 MAX_READS = 5  # the many tasks may read this many times as much as the one task
-PATIENCE = 300  # seconds
+TIMEOUT = 300  # seconds
 LINES_PER_WRITE = 10_000
 BUSY_EVERY = 20  # every 20th host is busy, and must have an alert
 OTHER_FIELDS = ['user', 'system', 'nice', 'iowait', 'irq', 'softirq', 'steal', 'guest', 'guest_nice']
@@ -129,7 +129,7 @@ def measure(member, load, period, topic, tasks):
     queries_before, bytes_before = reads(load.influxd)
     since = load.newest
     began = time.monotonic()
-    end = began + PATIENCE
+    end = began + TIMEOUT
     for task, hosts in tasks.items():
         where = """.where(lambda: "host" == 'h%d')""" % hosts[0] if len(hosts) == 1 else ''
         script = SCRIPT.format(where=where, period=period, every=EVERY, task=task, topic=topic)

@@ -48,7 +48,9 @@ class Hosts:
 
     async def write_one(self, host, address, path, due):
         await asyncio.sleep(due - time.time())
-        reader, writer = await asyncio.open_connection(*address.split(':'))
+        # A member limits the connections from one address.
+        own_address = '127.1.%d.%d' % divmod(host, 256)
+        reader, writer = await asyncio.open_connection(*address.split(':'), local_addr=(own_address, 0))
         while True:
             lines = ''.join(point.as_line_protocol('h%d' % host, int(due)) for point in self.sample(host))
             writer.write((WRITE % (path, address, len(lines), lines)).encode())

@@ -12,11 +12,14 @@ from cluster import join, settle, start_member
 from harness.checks import until_equal
 from harness.influxd import NO_QUERY_LOG, Influxd
 from hosts import Hosts
-from usual_site import LIBRARY
+from timing_receiver import TimingReceiver, percentile
+from usual_site import LIBRARY, TICKSCRIPTS
 
 DATABASE = 'telegraf'
 WRITE = '/write?db=%s&rp=autogen' % DATABASE
 POINTS_PER_SAMPLE = 15
+LAST_ALERT = 40  # seconds after a host becomes busy: a sample, a poll, and as much to spare
+PROBLEMS_EVERY = 10  # seconds
 
 # CPU is in seconds. That of a member, and the points that it has received, are means.
 Usage = collections.namedtuple('Usage', 'seconds points_written points_received queries member_cpu influxd_cpu')
@@ -75,6 +78,40 @@ class LibraryCluster:
 
     def problems(self):
         return {problem['text'] for member in self.members for problem in member.get('/problems')['problems']}
+
+
+class TimedCluster(LibraryCluster):
+    """Has one more rule, whose alerts are timed."""
+
+    def start_members(self, subscribes, proxy_url=None):
+        super().start_members(subscribes, proxy_url)
+        self.receiver = self.stack.enter_context(TimingReceiver())
+        # A topic without a handler would be a problem.
+        for topic in 't', 'alerts':
+            self.members[0].define_handler(topic, self.receiver.handler)
+        self.members[0].define('threshold', TICKSCRIPTS['threshold'], DATABASE)
+
+    async def play(self, seconds):
+        """Makes hosts busy. Returns the usage, and the problems that were listed meanwhile."""
+        before = self.usage()
+        problems = set()
+        # The step spreads the hosts over the interval, and so over the time between two polls.
+        hosts = range(0, self.hosts.count, 10)
+        for second in range(1, seconds + 1):
+            self.hosts.busy = set(hosts[: len(hosts) * second // (seconds - LAST_ALERT)])
+            await asyncio.sleep(before.seconds + second - time.monotonic())
+            if second % PROBLEMS_EVERY == 1:
+                problems |= await asyncio.to_thread(self.problems)
+        return self.usage_since(before), problems | self.problems()
+
+    def show_alerts(self, report, name, problems):
+        left = {'threshold h%d' % host: times[0] for host, times in self.hosts.bad_samples.items()}
+        arrived = {message: when for message, when, _ in reversed(self.receiver.ask('/seen')['arrivals'])}
+        delays = sorted(when - left[message] for message, when in arrived.items() if message in left)
+        figures = ', '.join('%.2f s' % percentile(delays, share) for share in (0.5, 0.95, 1))
+        report.equal(name + ': alerts that are lost or false', len(left.keys() ^ arrived.keys()), 0)
+        report.equal(name + ': problems', '; '.join(sorted(problems)[:3]) or 'none', 'none')
+        report.show(name + ': delay: median, p95, longest', figures)
 
 
 @contextlib.asynccontextmanager

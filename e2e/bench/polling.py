@@ -16,15 +16,12 @@ import threading
 import time
 
 from harness.receiver import Receiver, Reply
-from library_cluster import DATABASE, POINTS_PER_SAMPLE, LibraryCluster, writing
+from library_cluster import POINTS_PER_SAMPLE, TimedCluster, writing
 from report import Report, option_parser
 from telegraf import gather
-from timing_receiver import TimingReceiver, percentile
-from usual_site import TICKSCRIPTS, raise_file_limit
+from usual_site import raise_file_limit
 
 WARM_UP = 50  # seconds until a poll finds points in all the time that it goes back
-LAST_ALERT = 40  # seconds after a host becomes busy: a sample, a poll, and as much to spare
-PROBLEMS_EVERY = 10  # seconds
 MAX_READS = 5  # of a point by a member
 SERIES = re.compile(rb'\{"name":"(\w+)"')
 
@@ -57,39 +54,8 @@ class CountingProxy:
         return rows
 
 
-class TimedCluster(LibraryCluster):
-    """Has one more rule, whose alerts are timed."""
-
-    def start_members(self, subscribes, proxy_url=None):
-        super().start_members(subscribes, proxy_url)
-        self.receiver = self.stack.enter_context(TimingReceiver())
-        # A topic without a handler would be a problem.
-        for topic in 't', 'alerts':
-            self.members[0].define_handler(topic, self.receiver.handler)
-        self.members[0].define('threshold', TICKSCRIPTS['threshold'], DATABASE)
-
-    async def play(self, seconds):
-        """Makes hosts busy. Returns the usage, and the problems that were listed meanwhile."""
-        before = self.usage()
-        problems = set()
-        # The step spreads the hosts over the interval, and so over the time between two polls.
-        hosts = range(0, self.hosts.count, 10)
-        for second in range(1, seconds + 1):
-            self.hosts.busy = set(hosts[: len(hosts) * second // (seconds - LAST_ALERT)])
-            await asyncio.sleep(before.seconds + second - time.monotonic())
-            if second % PROBLEMS_EVERY == 1:
-                problems |= await asyncio.to_thread(self.problems)
-        return self.usage_since(before), problems | self.problems()
-
-
 def show(report, name, cluster, used, problems):
-    left = {'threshold h%d' % host: times[0] for host, times in cluster.hosts.bad_samples.items()}
-    arrived = {message: when for message, when, _ in reversed(cluster.receiver.ask('/seen')['arrivals'])}
-    delays = sorted(when - left[message] for message, when in arrived.items() if message in left)
-    figures = ', '.join('%.2f s' % percentile(delays, share) for share in (0.5, 0.95, 1))
-    report.equal(name + ': alerts that are lost or false', len(left.keys() ^ arrived.keys()), 0)
-    report.equal(name + ': problems', '; '.join(sorted(problems)[:3]) or 'none', 'none')
-    report.show(name + ': delay: median, p95, longest', figures)
+    cluster.show_alerts(report, name, problems)
     queries = 60 * used.queries / used.seconds / len(cluster.members)
     report.show(name + ': queries per minute and member', '%.0f' % queries)
     report.show(name + ': CPU of InfluxDB', '%.1f %% of a core' % (100 * used.influxd_cpu / used.seconds))
