@@ -129,7 +129,7 @@ fuzz: compiler ## fuzz every decoder of untrusted input for 10 minutes each; FUZ
 	@e2e/fuzz.sh $(or $(FUZZ_SECONDS),600)
 
 .PHONY: generated
-generated: ## regenerate crds/, chart copies, renders and READMEs, sample configuration
+generated: ## regenerate crds/, schemas/, chart copies, renders and READMEs, sample configuration
 	e2e/install/tools.sh helm
 	UPDATE=1 cargo test --quiet --lib --test project --test charts generated
 

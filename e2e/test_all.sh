@@ -92,7 +92,7 @@ part_processes() {
     fi
 }
 
-part charts 1 'Helm charts, their alerts, and the files of a release'
+part charts 1 'Helm charts, their alerts, JSON Schemas, and the files of a release'
 part_charts() {
     packages --tests
     debug_build

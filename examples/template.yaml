@@ -26,7 +26,7 @@ spec:
         |mean(field)
         |alert()
             .id('{{ .TaskName }}/{{ .Group }}')
-            .message('Mean ' + field + ' for {{ .Group }}: {{ index .Fields "mean" | humanize }}')
+            .message('Mean ' + field + ' for {{ .Group }}: {{ .Fields.mean | humanize }}')
             .warn(lambda: "mean" > warn)
             .stateChangesOnly()
             .topic(measurement)

@@ -20,7 +20,7 @@ for pair; do
         install -D -m 755 -t "$work/kapacitor-$version-linux-$arch" "$programs/$name"
     done
     install -m 644 LICENSE "$work/kapacitor-$version-linux-$arch"
-    find library -type f -not -path 'library/handlers/*' -print0 | xargs -0 -I{} install -D -m 644 {} "$work/kapacitor-$version-linux-$arch/{}"
+    find library schemas -type f -not -path 'library/handlers/*' -print0 | xargs -0 -I{} install -D -m 644 {} "$work/kapacitor-$version-linux-$arch/{}"
     archive "kapacitor-$version-linux-$arch"
     daemon/package/build.sh "$programs" "$files" "$arch" >/dev/null
     python3 release/sbom.py kapacitord "$version" "$arch" kapacitord cli >"$files/kapacitord-$version-$arch.cdx.json"

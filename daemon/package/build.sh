@@ -13,7 +13,7 @@ chmod 755 "$root"
 install -D -m 755 -t "$root/usr/bin" "$programs"/{kapacitord,kapacitorctl,kapacitor}
 install -D -m 644 -t "$root/usr/lib/systemd/system" "$here/kapacitor.service"
 install -D -m 644 -t "$root/usr/share/kapacitor" "$here/kapacitor.conf"
-(cd "$here/../.." && find library -type f -not -path 'library/handlers/*' -print0 | xargs -0 -I{} install -D -m 644 {} "$root/usr/share/kapacitor/{}")
+(cd "$here/../.." && find library schemas -type f -not -path 'library/handlers/*' -print0 | xargs -0 -I{} install -D -m 644 {} "$root/usr/share/kapacitor/{}")
 install -D -m 644 "$here/logrotate" "$root/etc/logrotate.d/kapacitor"
 install -D -m 644 "$here/../../LICENSE" "$root/usr/share/doc/kapacitor/copyright"
 for tool in kapacitor kapacitorctl; do

@@ -273,8 +273,8 @@ def test_the_links_of_a_message_leave_alone_the_alerts_that_join_its_group_later
         expect(page.get_by_role('heading', level=1)).to_have_text('31 alerts firing')
         page.get_by_role('button', name='Acknowledge 31 alerts').tap()
         expect(page).to_have_url(re.compile('/ui/alerts'))
-        taken = {one['alert'] for one in world.members['one'].get('/acknowledgements')['acknowledgements']}
-        assert len(taken) == 31 and 'disk/web-1' not in taken, taken
+        acknowledged = {one['alert'] for one in world.members['one'].get('/acknowledgements')['acknowledgements']}
+        assert len(acknowledged) == 31 and 'disk/web-1' not in acknowledged, acknowledged
         page.close()
 
 

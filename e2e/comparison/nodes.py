@@ -99,7 +99,7 @@ class Flapping:
         self.low = low
         self.high = high
         self.levels = collections.deque(['OK'] * history, history)
-        self.is_on = False
+        self.is_flapping = False
 
     def suppresses(self, level):
         self.levels.append(level)
@@ -112,5 +112,5 @@ class Flapping:
             # The weight grows by addition, because rounding matters when the share is at a limit.
             weight += 0.4 / pairs
         share = changes / pairs
-        self.is_on = share >= self.low if self.is_on else share > self.high
-        return self.is_on
+        self.is_flapping = share >= self.low if self.is_flapping else share > self.high
+        return self.is_flapping

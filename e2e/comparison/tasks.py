@@ -36,8 +36,8 @@ class Rule(typing.NamedTuple):
     flapping: tuple | None = None  # low, high, history
 
     def level(self, value, previous):
-        stays_on = previous != 'OK' and self.reset_below is not None and value >= self.reset_below
-        return 'CRITICAL' if stays_on or COMPARISONS[self.comparison](value, self.limit) else 'OK'
+        keeps_firing = previous != 'OK' and self.reset_below is not None and value >= self.reset_below
+        return 'CRITICAL' if keeps_firing or COMPARISONS[self.comparison](value, self.limit) else 'OK'
 
     def script(self, field):
         text = '|alert().crit(lambda: "%s" %s %r)' % (field, self.comparison, self.limit)

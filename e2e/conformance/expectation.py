@@ -124,6 +124,9 @@ def is_our_addition(key, value):
     # That can be before the response to its definition, or after it.
     if key == 'problem':
         return 'service is not enabled' in str(value)
+    # `kapacitor delete` says so if a pattern matches nothing.
+    if key == 'stderr':
+        return fits_pattern(r'Note: found no \S+ to delete for "[^"]*"\s*', value)
     # Tasks and handlers say who changed them last, and [smtp] has options for OAuth.
     return key == 'modified-by' or key.startswith('oauth-')
 

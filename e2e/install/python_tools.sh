@@ -4,7 +4,7 @@
 #   python_tools.sh SET
 #     agents        what the Python agents of docs/udf.md import
 #     browser       pytest, the driver and the checks for the tests of the status page
-#     checkers      the checkers for rendered charts
+#     checkers      the checkers for rendered charts and JSON Schemas
 #     containers    pytest, for the tests of the images
 #     ruff          the formatter and linter of Python
 #     schemathesis  generates requests from openapi.yaml
@@ -16,7 +16,7 @@ case ${1-} in
 agents) wanted=(protobuf==7.37.1 grpcio-tools==1.86.0) ;;
 browser) wanted=("$pytest" playwright==1.66.1 axe-playwright-python==0.1.8 pillow==13.0.0) ;;
 checkers)
-    wanted=(kubernetes-validate==1.37.0 checkov==3.3.30)
+    wanted=(kubernetes-validate==1.37.0 checkov==3.3.30 jsonschema==4.26.0)
     options+=(--no-compile) # most of their modules are never imported
     ;;
 containers) wanted=("$pytest" pytest-xdist==3.9.0) ;;

@@ -50,8 +50,8 @@ type Targets = Arc<Mutex<BTreeMap<SocketAddr, SyncSender<Batch>>>>;
 /// Points of one write, and their numbers.
 type Batch = (Arc<str>, Range<u64>);
 
-fn lock<T>(of: &Mutex<T>) -> MutexGuard<'_, T> {
-    of.lock().unwrap_or_else(PoisonError::into_inner)
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 impl Events {

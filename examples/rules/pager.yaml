@@ -1,3 +1,4 @@
+# yaml-language-server: $schema=../../schemas/handler.json
 # A topic handler, for handlers/ in a folder of rules.
 id: pager
 topic: disks

@@ -1,3 +1,4 @@
+# yaml-language-server: $schema=../../schemas/test.json
 script: threshold.tick
 dbrp: telegraf.autogen
 vars:

@@ -1,2 +1,3 @@
+# yaml-language-server: $schema=../../schemas/task.json
 template-id: kubernetes-statefulset-down
 dbrps: [telegraf.autogen]

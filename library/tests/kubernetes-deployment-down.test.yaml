@@ -1,3 +1,4 @@
+# yaml-language-server: $schema=../../schemas/test.json
 script: ../templates/kubernetes-deployment-down.tick
 
 tests:

@@ -42,6 +42,9 @@ impl AdminKey {
     }
 
     /// Reads PEM as [`Self::to_pem`] and openssl write it.
+    ///
+    /// # Errors
+    /// [`InvalidKey`] unless the text is an unencrypted Ed25519 private key in PKCS #8.
     pub fn parse(pem: &str) -> Result<Self, InvalidKey> {
         let body = pem.trim().strip_prefix(BEGIN).and_then(|rest| rest.strip_suffix(END));
         let body: String = body.ok_or(InvalidKey)?.split_whitespace().collect();

@@ -80,6 +80,9 @@ impl Context {
     }
 
     /// True if this Kubernetes is OpenShift. Only the first successful call asks it.
+    ///
+    /// # Errors
+    /// If Kubernetes does not list its API groups. The next call asks again.
     pub async fn is_openshift(&self) -> kube::Result<bool> {
         let ask = async || {
             let groups = self.client.list_api_groups().await?.groups;

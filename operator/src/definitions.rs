@@ -6,7 +6,7 @@
 //!   → write statuses
 //! ```
 //!
-//! Each cluster has a separate loop ([`sync`]), so one that hangs delays no other. Members remember
+//! Each cluster has a separate loop (`sync`), so one that hangs delays no other. Members remember
 //! which definitions the operator manages, and at which revision. So the operator stores nothing,
 //! and needs no finalizer: it deletes the managed definitions that have no resource.
 

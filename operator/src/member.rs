@@ -27,6 +27,9 @@ const CHANGE_TIMEOUT: Duration = Duration::from_mins(1);
 const RESPONSE_MEMORY: usize = 64 << 20;
 
 /// Reads the key with which the operator signs its requests to a cluster.
+///
+/// # Errors
+/// Those of [`secret::read_key`], and [`Reason::MissingDependency`] if the key is malformed.
 pub async fn admin_key(context: &Context, cluster: &KapacitorCluster) -> Result<AdminKey, Outcome> {
     let names = Names::from_resource(cluster);
     let given = cluster.spec.http.admin_key_secret_ref.as_ref();
@@ -47,6 +50,9 @@ pub struct MemberApi {
 
 impl MemberApi {
     /// The API of the member in `pod`. Without `key`, only requests that need no login succeed.
+    ///
+    /// # Errors
+    /// Those of [`secret::read_key`], if the pod's certificate authority is in a Secret.
     pub async fn for_pod(
         context: &Context,
         names: &Names,
@@ -61,11 +67,17 @@ impl MemberApi {
     }
 
     /// A client that can read. Its token names no cluster, so it permits no change.
+    ///
+    /// # Errors
+    /// Those of [`client::Client::new`]: the address or the certificate authority is unusable.
     pub fn reader(&self) -> Result<client::Client, client::Error> {
         self.client(&self.host, READ_TIMEOUT)
     }
 
     /// A client with all permissions in the cluster with this ID.
+    ///
+    /// # Errors
+    /// Those of [`client::Client::new`]: the address or the certificate authority is unusable.
     pub fn admin(&self, cluster_id: &str) -> Result<client::Client, client::Error> {
         self.client(cluster_id, CHANGE_TIMEOUT)
     }

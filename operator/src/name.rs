@@ -124,7 +124,7 @@ impl Names {
     pub fn ordinal_at(&self, address: &str) -> Option<i32> {
         let (pod, rest) = address.split_once('.')?;
         let service = format!("{}.{}.svc.", self.headless(), self.namespace);
-        self.ordinal(pod).filter(|_| rest.starts_with(&service))
+        if rest.starts_with(&service) { self.ordinal(pod) } else { None }
     }
 
     /// Labels that select the pods.

@@ -8,6 +8,10 @@ use crate::context::Context;
 use crate::reason::{Outcome, Reason, failed_to};
 
 /// The keys and values of a Secret.
+///
+/// # Errors
+/// [`Reason::MissingDependency`] if the Secret does not exist, or the failure of the request to
+/// Kubernetes.
 pub async fn read(
     context: &Context,
     namespace: &str,
@@ -21,6 +25,9 @@ pub async fn read(
 }
 
 /// The value of one key of a Secret.
+///
+/// # Errors
+/// As [`read`], and [`Reason::MissingDependency`] if the Secret lacks the key.
 pub async fn read_key(
     context: &Context,
     namespace: &str,

@@ -89,7 +89,7 @@ spec:
                     description: Template of the message, such as `{{ len .Alerts }} hosts are down`.
                     type: string
                   repeat:
-                    description: Time after which an alert that is on and not acknowledged is sent again, such as 4h.
+                    description: Time after which an alert that is firing and not acknowledged is sent again, such as 4h.
                     nullable: true
                     x-kubernetes-int-or-string: true
                   wait:

@@ -70,6 +70,9 @@ pub struct AlertData(pub Arc<Event>);
 
 impl AlertData {
     /// Validates a template over alert data.
+    ///
+    /// # Errors
+    /// If the template has a syntax error, or uses a field that alert data lacks.
     pub fn check_template(name: &str, text: &str, mode: Mode) -> Result<(), String> {
         let template = Template::parse(name, text, mode)?;
         Event::samples().try_for_each(|event| template.check(&Self(event)))
@@ -291,8 +294,9 @@ mod tests {
 
     #[test]
     fn a_template_is_refused_if_it_fails_whatever_the_alert() {
-        let wrong =
-            |field: &str, of: &str| Err(format!("can't evaluate field {field} in type {of}"));
+        let wrong = |field: &str, type_name: &str| {
+            Err(format!("can't evaluate field {field} in type {type_name}"))
+        };
         for (text, expect) in [
             ("{{ .Tags.host }}", wrong("Tags", "alert.Data")),
             ("{{ if eq .Level 2 }}{{ .Levl }}{{ end }}", wrong("Levl", "alert.Data")),

@@ -113,8 +113,8 @@ pub struct Data {
     pub condition_values: ConditionValues,
 }
 
-/// One `.inhibit()` of an alert node: while its alert is on, it holds back the alerts of `category`
-/// that have the same values of `tags`. A missing tag counts as empty.
+/// One `.inhibit()` of an alert node: while its alert is firing, it holds back the alerts of
+/// `category` that have the same values of `tags`. A missing tag counts as empty.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Inhibit {
     pub category: Str,

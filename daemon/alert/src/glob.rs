@@ -26,6 +26,8 @@ enum Part {
 pub struct BadPattern;
 
 impl Glob {
+    /// # Errors
+    /// If a `[` set is malformed, or the pattern ends with a backslash.
     pub fn parse(pattern: &str) -> Result<Self, BadPattern> {
         if pattern.is_empty() {
             return Ok(Self::any());

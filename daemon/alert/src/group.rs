@@ -18,7 +18,7 @@ pub struct AlertGroup {
     pub occasion: Occasion,
     /// True if the handler has its own template for the message.
     pub has_own_message: bool,
-    /// The alerts that are on, the worst [trouble](GroupedAlert::trouble) first, and then those that
+    /// The firing alerts, the worst [trouble](GroupedAlert::trouble) first, and then those that
     /// have ended since the last message.
     pub alerts: Vec<GroupedAlert>,
 }
@@ -41,8 +41,8 @@ pub struct GroupedAlert {
     pub event: Arc<Event>,
     /// True if the alert came and went before any message could report it.
     pub was_missed: bool,
-    /// True if the alert is still on, but the handler's `match` no longer takes it, so the message
-    /// shows it as OK.
+    /// True if the alert is still firing, but the handler's `match` no longer selects it, so the
+    /// message shows it as OK.
     pub has_left: bool,
     /// True if only `keepFor` holds the alert at this level.
     pub is_recovering: bool,
@@ -72,7 +72,7 @@ impl GroupedAlert {
         if self.is_recovering && *previous == body.level { body.true_level() } else { body.level }
     }
 
-    /// True if it is still on, but none of its conditions is true.
+    /// True if it is still firing, but none of its conditions is true.
     pub fn is_repaired(&self) -> bool {
         self.trouble() == Level::Ok && self.event.body.level != Level::Ok
     }

@@ -134,6 +134,9 @@ impl HandlerSpec {
 
     /// Checks id, topic and kind, and that no secret is hidden. `notify::Handler::compile` checks
     /// options and match.
+    ///
+    /// # Errors
+    /// The [`InvalidSpec`] of the first check that fails. A spec that is too large is invalid, too.
     pub fn validate(&self) -> Result<(), InvalidSpec> {
         check_name("handler ID", &self.id, "-._")
             .and_then(|()| check_name("topic ID", &self.topic, "-.:_"))
@@ -147,7 +150,11 @@ impl HandlerSpec {
         Ok(refuse_redacted(&self.options)?)
     }
 
-    /// Callers prefix the error with `invalid handler json: `.
+    /// Parses a spec, without validating it.
+    ///
+    /// # Errors
+    /// If the text is not the JSON of a spec. Callers prefix the error with
+    /// `invalid handler json: `.
     pub fn from_json(text: &[u8]) -> Result<Self, String> {
         serde_json::from_slice(text).map_err(|e| e.to_string())
     }

@@ -45,6 +45,9 @@ impl Level {
     }
 
     /// Parses the `min-level` parameter: a case-insensitive prefix of a name. Empty means OK.
+    ///
+    /// # Errors
+    /// If no level has a name that begins with the text.
     pub fn parse_min(text: &str) -> Result<Self, InvalidLevel> {
         let upper = text.to_uppercase();
         let found = Self::ALL.into_iter().find(|level| level.name().starts_with(&upper));

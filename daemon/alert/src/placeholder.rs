@@ -25,10 +25,17 @@ pub(crate) fn refuse_redacted(options: &Map<String, Value>) -> Result<(), Placeh
 }
 
 /// For the options of a handler of this kind, where nothing fills in secrets.
+///
+/// # Errors
+/// [`Placeholder::Redacted`] if an option has the text that hides a secret, and
+/// [`Placeholder::Reference`] if it has `${NAME}` and the kind is not `exec`.
 pub fn refuse_placeholders(kind: &str, options: &Map<String, Value>) -> Result<(), Placeholder> {
     refuse_redacted(options)?;
     // The arguments of a program may be meant for a shell.
-    let reference = find(options, has_reference).filter(|_| kind != "exec");
+    if kind == "exec" {
+        return Ok(());
+    }
+    let reference = find(options, has_reference);
     reference.map_or(Ok(()), |name| Err(Placeholder::Reference(name)))
 }
 

@@ -23,7 +23,7 @@ pub struct Report {
     pub key: Option<Tags>,
     /// When the receiver took the message. It is always later than the report that it replaces.
     pub at: Time,
-    /// The alerts that are on, and those that have ended recently, sorted by id.
+    /// The firing alerts, and those that have ended recently, sorted by id.
     pub alerts: Vec<ReportedAlert>,
     /// For each member, the time of its last message that this report is or is known to follow.
     /// Sorted by member. Entries that are [`Report::MAX_AGE`] older than the report are dropped.
@@ -56,7 +56,7 @@ impl GroupKey {
 }
 
 impl Report {
-    /// A report without alerts that are on is kept this long, so that it replaces those of members
+    /// A report without firing alerts is kept this long, so that it replaces those of members
     /// that were away.
     pub const MAX_AGE: Duration = Duration::from_secs(24 * 3600);
 
@@ -85,7 +85,7 @@ impl Report {
     }
 
     /// The later of two reports of a group. If its sender did not know of the other, the receiver
-    /// may have either. The result then has the alerts that are on in any of them, and is
+    /// may have either. The result then has the alerts that are firing in any of them, and is
     /// uncertain.
     #[must_use]
     pub fn merged_with(&self, other: &Self) -> Self {
@@ -118,8 +118,8 @@ impl Report {
     }
 
     fn levels(&self) -> impl Iterator<Item = (&Str, Level)> {
-        let on = self.alerts.iter().filter(|alert| alert.level != Level::Ok);
-        on.map(|alert| (&alert.id, alert.level))
+        let firing = self.alerts.iter().filter(|alert| alert.level != Level::Ok);
+        firing.map(|alert| (&alert.id, alert.level))
     }
 
     /// Identifies this version of the group's report, for the comparison with other members.

@@ -18,7 +18,10 @@ pub enum RowTemplate {
 }
 
 impl RowTemplate {
-    /// `name` appears in error messages. Rejects a template that would fail for every row.
+    /// `name` appears in error messages.
+    ///
+    /// # Errors
+    /// If the template has a syntax error, or uses a field that no row has.
     pub fn parse(name: &str, text: &str, zone: &TimeZone) -> Result<Self, String> {
         if !text.contains("{{") {
             return Ok(Self::Plain(text.to_owned()));
@@ -30,6 +33,9 @@ impl RowTemplate {
     }
 
     /// Calls `row` only if the template needs it.
+    ///
+    /// # Errors
+    /// If the template fails on this row. A plain text never fails.
     pub fn render(&self, row: impl Fn() -> SeriesRow) -> Result<String, String> {
         match self {
             Self::Plain(text) => Ok(text.clone()),

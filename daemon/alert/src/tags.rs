@@ -18,26 +18,27 @@ pub struct AlertTags<'a> {
     /// Empty for an event that no task raised.
     task: &'a Str,
     gained: &'a Tags,
-    of_data: &'a Tags,
+    data_tags: &'a Tags,
 }
 
 impl<'a> AlertTags<'a> {
-    pub fn new(task: &'a Str, gained: &'a Tags, of_data: &'a Tags) -> Self {
-        Self { task, gained, of_data }
+    pub fn new(task: &'a Str, gained: &'a Tags, data_tags: &'a Tags) -> Self {
+        Self { task, gained, data_tags }
     }
 
     pub fn get(self, name: &str) -> Option<&'a Str> {
         if name == ALERT_NAME && !self.task.is_empty() {
             return Some(self.task);
         }
-        self.gained.get(name).or_else(|| self.of_data.get(name))
+        self.gained.get(name).or_else(|| self.data_tags.get(name))
     }
 
     /// Each name once, with its value, unsorted. [`Self::to_tags`] sorts them.
     pub fn iter(self) -> impl Iterator<Item = (&'a Str, &'a Str)> {
         let task = (!self.task.is_empty()).then(|| (&*ALERT_NAME_KEY, self.task));
-        let of_data = self.of_data.iter().filter(move |(name, _)| self.gained.get(name).is_none());
-        let others = of_data
+        let data_tags =
+            self.data_tags.iter().filter(move |(name, _)| self.gained.get(name).is_none());
+        let others = data_tags
             .chain(self.gained)
             .filter(move |(name, _)| task.is_none() || &**name != ALERT_NAME)
             .map(|(name, value)| (name, value));
@@ -51,13 +52,13 @@ impl<'a> AlertTags<'a> {
 
 impl Data {
     pub fn alert_tags(&self) -> AlertTags<'_> {
-        AlertTags { task: &self.task, gained: &self.gained_tags, of_data: &self.tags }
+        AlertTags { task: &self.task, gained: &self.gained_tags, data_tags: &self.tags }
     }
 }
 
 impl EventOrigin {
     pub fn alert_tags(&self) -> AlertTags<'_> {
-        AlertTags { task: &self.task, gained: &self.gained_tags, of_data: &self.tags }
+        AlertTags { task: &self.task, gained: &self.gained_tags, data_tags: &self.tags }
     }
 }
 
@@ -72,7 +73,7 @@ mod tests {
 
     #[test]
     fn each_name_has_one_value() {
-        for (task, of_data, gained, expected) in [
+        for (task, data_tags, gained, expected) in [
             ("cpu", "host=a", "team=db", "alertname=cpu,host=a,team=db"),
             ("cpu", "team=web", "team=db", "alertname=cpu,team=db"),
             ("cpu", "alertname=x", "alertname=y", "alertname=cpu"),
@@ -80,7 +81,7 @@ mod tests {
         ] {
             let origin = EventOrigin {
                 task: task.into(),
-                tags: tags(of_data),
+                tags: tags(data_tags),
                 gained_tags: tags(gained),
                 ..EventOrigin::default()
             };

@@ -158,7 +158,7 @@ impl Topics {
         topic.collected += 1;
         let known = topic.states.get(&event.body.id);
         event.previous = known.map_or(Level::Ok, Entry::level);
-        event.level_since = known.filter(|_| !event.changed()).map(Entry::level_since);
+        event.level_since = if event.changed() { None } else { known.map(Entry::level_since) };
         let event = Arc::new(event);
         let entry = Entry::Event(Arc::clone(&event));
         let put = topic.put(event.body.id.clone(), entry, limits);
@@ -204,7 +204,7 @@ impl Topics {
 
     /// Deletes a topic and its states. Returns false for an unknown topic.
     pub fn delete(&mut self, topic: &str) -> bool {
-        self.inhibitions.remove_where(|(of, _)| **of == *topic);
+        self.inhibitions.remove_where(|(source_topic, _)| **source_topic == *topic);
         let open = self.open.remove(topic).is_some();
         self.closed.remove(topic).is_some() || open
     }

@@ -1,14 +1,14 @@
 //! Explains why a task has or has not sent an alert for a series.
 //!
-//! 1. [`subject`] finds the task and the tags, also from the id of an alert.
-//! 2. [`points`] or [`queries`] finds the selected series, with their latest data.
-//! 3. A [`task_copy`] of the task computes the values from that data. Its effects are discarded.
-//! 4. [`rule`] puts them beside the state of the running task, which alone decides the level.
-//! 5. [`ranking`] picks the series to show, and [`handlers`] follows their alerts further.
-//! 6. [`look_back`] adds the [`reasons`] that lie in the past, for the most noteworthy series.
+//! 1. `subject` finds the task and the tags, also from the id of an alert.
+//! 2. `points` or `queries` finds the selected series, with their latest data.
+//! 3. A `task_copy` of the task computes the values from that data. Its effects are discarded.
+//! 4. `rule` puts them beside the state of the running task, which alone decides the level.
+//! 5. `ranking` picks the series to show, and `handlers` follows their alerts further.
+//! 6. `look_back` adds the `reasons` that lie in the past, for the most noteworthy series.
 //!
-//! For an earlier time, [`earlier_time`] puts a replay in the place of the running task. An
-//! alert that has ended, or was firing at an earlier time, is a [`past_incident`].
+//! For an earlier time, `earlier_time` puts a replay in the place of the running task. An
+//! alert that has ended, or was firing at an earlier time, is a `past_incident`.
 
 mod course;
 mod earlier_time;
@@ -54,7 +54,7 @@ use crate::App;
 use crate::status::alerts::AlertSnapshot;
 
 /// The least time that each of the two rounds of reading has: the latest data, and the past.
-const MIN_PATIENCE: Duration = Duration::from_millis(900);
+const MIN_TIMEOUT: Duration = Duration::from_millis(900);
 
 /// The reason why there is no explanation.
 #[derive(Debug, thiserror::Error)]
@@ -105,6 +105,11 @@ struct Inquiry<'a> {
 
 /// Explains an alert, or the selected series of a task. The result has points, conditions and
 /// handlers, so the caller needs the permission `api`.
+///
+/// # Errors
+/// [`ExplainError::UnknownTask`] or [`ExplainError::UnknownAlert`] if the subject does not exist.
+/// The other variants mean that its data cannot be replayed, its task cannot be asked, or this
+/// member is stopping. A task that is disabled or invalid is an explanation, not an error.
 pub async fn explain(app: &App, question: Question) -> ExplainResult<Explanation> {
     let Subject { task: id, alert, selected, incident } = subject::find(app, &question).await?;
     let Question { wait, at, .. } = question;
@@ -216,7 +221,7 @@ impl Inquiry<'_> {
         let complete = |story| self.complete(story, &samples, &copy, &state, sources, &alerts);
         let (stories, missing): (Vec<_>, Vec<_>) =
             try_join_all(stories.into_iter().map(complete)).await?.into_iter().unzip();
-        let awaited = samples.awaited.filter(|_| !is_active);
+        let awaited = if is_active { None } else { samples.awaited };
         let mut waits_for = awaited.or(missing.into_iter().flatten().next());
         let is_stored = samples.is_stored || !samples.rows.is_empty();
         let mut series = self.conclude(stories, is_stored).await?;
@@ -228,7 +233,7 @@ impl Inquiry<'_> {
                 // A wrong field shows only when a window emits.
                 let is_early =
                     matches!(last.verdict.cause, Cause::WindowNotFull | Cause::NotJudged);
-                if let Some(mistake) = mistake.filter(|_| is_early) {
+                if is_early && let Some(mistake) = mistake {
                     last.verdict = mistake;
                 }
                 last.verdict.clone()
@@ -261,15 +266,15 @@ impl Inquiry<'_> {
     }
 
     /// The time limit for a round of reading.
-    fn patience(&self) -> Duration {
-        self.wait.max(if self.at.is_some() { earlier_time::PATIENCE } else { MIN_PATIENCE })
+    fn time_limit(&self) -> Duration {
+        self.wait.max(if self.at.is_some() { earlier_time::MIN_TIMEOUT } else { MIN_TIMEOUT })
     }
 
     /// Without any data, the counts of the running task may show that a filter lets nothing pass.
     async fn closed_filter(&self, paths: &[AlertPath]) -> Option<Verdict> {
         let request = InspectionRequest { task: self.task.id.clone(), ..<_>::default() };
         let inspection =
-            timeout(MIN_PATIENCE, inspect::overview::read(&self.app.tasks, request)).await.ok()?;
+            timeout(MIN_TIMEOUT, inspect::overview::read(&self.app.tasks, request)).await.ok()?;
         closed_filter(paths, &inspection)
     }
 
@@ -283,7 +288,7 @@ impl Inquiry<'_> {
     async fn findings(&self) -> Vec<Finding> {
         let inventory =
             inspect::findings::inventory_for(&self.app.tasks, slice::from_ref(&self.task));
-        let inventory = timeout(self.patience(), inventory).await.ok().flatten();
+        let inventory = timeout(self.time_limit(), inventory).await.ok().flatten();
         block_in_place(|| {
             inspect::findings::examine(&self.app.tasks, &self.task, inventory.as_ref())
         })
@@ -312,11 +317,11 @@ impl Inquiry<'_> {
         alerts: &AlertSnapshot,
         paths: &[AlertPath],
     ) {
-        let of_task = alerts.matching(|alert| {
+        let task_alerts = alerts.matching(|alert| {
             *alert.origin.task == *self.task.id
                 && engine::tags_agree(&alert.origin.tags, &self.selected)
         });
-        for alert in of_task.iter().map(|listed| listed.alert).take(sample::MAX_SERIES) {
+        for alert in task_alerts.iter().map(|listed| listed.alert).take(sample::MAX_SERIES) {
             let mut nodes = paths.iter().map(|path| &path.alert);
             let Some(node) = nodes.find(|node| *node.name == *alert.origin.source.node()) else {
                 continue;
@@ -355,7 +360,10 @@ impl Inquiry<'_> {
         let remembers = path.before.iter().chain([&path.alert]).any(|node| node.remembers);
         let needs_past = remembers && samples.is_stored && path.options.deadman.is_none();
         let past = async {
-            let point = sample.point().filter(|_| needs_past)?;
+            if !needs_past {
+                return None;
+            }
+            let point = sample.point()?;
             points::before(self, point, copy.lookback(), point.time).await.ok()
         };
         let (past, deliveries) = tokio::join!(past, handlers::deliveries(self, story.active));
@@ -377,7 +385,9 @@ fn notes_on_task(findings: &[Finding], state: &SeriesState, cause: Cause) -> Vec
         notes.push("The task is reading earlier points, and judges new ones after that.".into());
     }
     let is_news = findings.is_empty() && cause != Cause::Error;
-    notes.extend(state.problem.as_deref().filter(|_| is_news).map(words::sentence));
+    if is_news {
+        notes.extend(state.problem.as_deref().map(words::sentence));
+    }
     notes
 }
 

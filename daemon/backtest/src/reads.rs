@@ -52,11 +52,15 @@ pub(crate) fn condition(filters: &BTreeSet<TagFilter>, tags: &BTreeSet<String>) 
     let join = |terms: Vec<String>, operator: &str| {
         (!terms.is_empty()).then(|| format!("({})", terms.join(operator)))
     };
-    let of_tag = |(tag, values): (Str, BTreeSet<Str>)| {
+    let tag_condition = |(tag, values): (Str, BTreeSet<Str>)| {
+        if !tags.contains(&*tag) {
+            return None;
+        }
         let equals = |value: &Str| format!("{} = {}", ident(&tag), literal(value));
-        join(values.iter().map(equals).collect(), " OR ").filter(|_| tags.contains(&*tag))
+        join(values.iter().map(equals).collect(), " OR ")
     };
-    let of_filter =
-        |filter: &TagFilter| join(filter.clone().tags().filter_map(of_tag).collect(), " AND ");
-    join(filters.iter().map(of_filter).collect::<Option<_>>()?, " OR ")
+    let filter_condition = |filter: &TagFilter| {
+        join(filter.clone().tags().filter_map(tag_condition).collect(), " AND ")
+    };
+    join(filters.iter().map(filter_condition).collect::<Option<_>>()?, " OR ")
 }

@@ -214,18 +214,18 @@ mod tests {
         let dir = tempfile::tempdir().expect("a directory");
         let path = dir.path().to_string_lossy().into_owned();
         let environment = environment(&[("KAPACITOR_DATA_DIR", &path)], &[]);
-        let of = |url: &str| {
+        let token_for = |url: &str| {
             let (address, _) = Address::parse(url).expect("valid");
             local_token(None, &environment, &address)
         };
-        let missing = of("http://127.0.0.1:9092").expect_err("no file");
+        let missing = token_for("http://127.0.0.1:9092").expect_err("no file");
         assert!(missing.contains("admin.token") && missing.contains("-config"), "{missing}");
         fs::write(dir.path().join(TOKEN_FILE), "sesame\n").expect("written");
-        assert_eq!(of("http://127.0.0.1:9092"), Ok("sesame".to_owned()));
-        let foreign = of("http://192.0.2.1:9092").expect_err("another host");
+        assert_eq!(token_for("http://127.0.0.1:9092"), Ok("sesame".to_owned()));
+        let foreign = token_for("http://192.0.2.1:9092").expect_err("another host");
         assert!(foreign.contains("not this host"), "{foreign}");
         fs::write(dir.path().join(TOKEN_FILE), " \n").expect("written");
-        assert!(of("http://127.0.0.1:9092").expect_err("empty").contains("valid token"));
+        assert!(token_for("http://127.0.0.1:9092").expect_err("empty").contains("valid token"));
     }
 
     #[test]

@@ -1,6 +1,7 @@
 //! A command: its definition, its input, and its result.
 
 use std::pin::Pin;
+use std::str::Split;
 
 use serde::Serialize;
 use serde_json::json;
@@ -8,6 +9,7 @@ use serde_json::json;
 use crate::environment::Environment;
 use crate::flags::{CommandLine, Flag};
 use crate::table::{self, Column};
+use crate::terminal::LineStyle;
 use crate::tool::Tool;
 
 pub(crate) struct Command {
@@ -22,10 +24,30 @@ pub(crate) struct Command {
     pub(crate) run: fn(Call) -> Pin<Box<dyn Future<Output = CommandResult>>>,
 }
 
+impl Command {
+    /// The choices for the first argument, if `arguments` begins with some: `(tasks|templates)`.
+    pub(crate) fn choices(&self) -> Option<Split<'static, char>> {
+        let (choices, _) = self.arguments.strip_prefix('(')?.split_once(')')?;
+        Some(choices.split('|'))
+    }
+
+    /// The failure for a first argument that is none of the choices. It suggests the nearest one,
+    /// or else `others`.
+    pub(crate) fn unknown_choice(&self, given: &str, others: &str) -> Failure {
+        let nearest = self.choices().and_then(|choices| model::nearest(given, choices));
+        let suggestion = nearest.map_or_else(|| others.to_owned(), |choice| format!("'{choice}'"));
+        format!("cannot {} '{given}' did you mean {suggestion}?", self.name).into()
+    }
+}
+
 pub(crate) type CommandResult = Result<Output, Failure>;
 
 /// The flag of all commands that list or show data.
-pub(crate) const FORMAT: Flag = Flag::value("o", "FORMAT", "output format: text (default) or json");
+pub(crate) const FORMAT: Flag = Flag::value(
+    "o",
+    "FORMAT",
+    "output format: text (default) or json; --json is short for -o json",
+);
 
 /// The input of one run of a command.
 pub(crate) struct Call {
@@ -43,6 +65,14 @@ impl Call {
 
     pub(crate) fn arguments(&self) -> Vec<&str> {
         self.line.arguments.iter().map(String::as_str).collect()
+    }
+
+    /// An empty pattern matches everything, but is usually a shell variable that is not set.
+    pub(crate) fn refuse_empty_arguments(&self) -> Result<(), Failure> {
+        if self.arguments().contains(&"") {
+            return Err(Failure::usage("An ID must not be empty. To select all, pass '*'."));
+        }
+        Ok(())
     }
 
     /// Returns exactly `N` non-empty arguments, or a usage error with the message `text`.
@@ -80,19 +110,29 @@ pub(crate) struct Output {
     pub(crate) out: String,
     /// For standard error.
     pub(crate) note: String,
+    /// Colours the lines of both on a terminal.
+    pub(crate) style: Option<LineStyle>,
 }
 
 impl Output {
+    pub(crate) fn new(out: String, note: String) -> Self {
+        Self { out, note, style: None }
+    }
+
+    pub(crate) fn styled(self, style: LineStyle) -> Self {
+        Self { style: Some(style), ..self }
+    }
+
     /// An output that has nothing but a member's notes about a definition.
     pub(crate) fn notes(notes: Vec<String>) -> Self {
         let note = notes.iter().map(|note| format!("Note: {note}\n")).collect();
-        Self { out: String::new(), note }
+        Self::new(String::new(), note)
     }
 }
 
 impl From<String> for Output {
     fn from(out: String) -> Self {
-        Self { out, note: String::new() }
+        Self::new(out, String::new())
     }
 }
 
@@ -108,7 +148,7 @@ pub(crate) enum Failure {
     Error(String),
     /// The command ran to its end and found problems. The report goes to standard output.
     Report(String),
-    /// Like `Report`, with the exit code for failed tests.
+    /// Like `Report`, for a test or a health check that has failed. The exit code is 1.
     TestsFailed(String),
     /// Some of the user's files are invalid, or not formatted. Has the exit code for failed tests.
     InvalidFiles(Output),

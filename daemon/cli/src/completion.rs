@@ -58,16 +58,15 @@ async fn complete(call: &Call, text: &str) -> Vec<String> {
             let next_word = |command: &Command| {
                 let mut words = command.name.split(' ');
                 let matches = line.arguments.iter().all(|word| words.next() == Some(word));
-                words.next().filter(|_| matches).map(str::to_owned)
+                if matches { words.next().map(str::to_owned) } else { None }
             };
             call.tool.commands().filter_map(next_word).collect()
         }
-        Some(Command { arguments, .. }) => {
+        Some(command @ Command { arguments, .. }) => {
             // `(tasks|templates) …`, or `<task ID>`.
-            let choices = arguments.strip_prefix('(').and_then(|rest| rest.split_once(')'));
             let kind = arguments.strip_prefix('<').and_then(|rest| rest.split_once(" ID"));
-            match (choices, kind, line.arguments.first()) {
-                (Some((choices, _)), _, None) => choices.split('|').map(str::to_owned).collect(),
+            match (command.choices(), kind, line.arguments.first()) {
+                (Some(choices), _, None) => choices.map(str::to_owned).collect(),
                 (Some(_), _, Some(choice)) => ids(call, &line, choice).await,
                 (_, Some((kind, _)), first) if first.is_none() || arguments.ends_with("...") => {
                     ids(call, &line, &format!("{kind}s")).await

@@ -2,7 +2,7 @@
 //! command line.
 
 mod cluster_status;
-mod doctor;
+pub(crate) mod doctor;
 mod keys_generate;
 mod member;
 

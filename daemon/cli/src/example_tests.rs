@@ -19,6 +19,11 @@ fn read(file: &str) -> String {
     std::fs::read_to_string(path(file)).expect(file)
 }
 
+/// A YAML file without its first line, which names its schema by a relative path.
+fn read_content(file: &str) -> String {
+    read(file).split_once('\n').expect(file).1.to_owned()
+}
+
 fn rules(folder: &str) -> Vec<String> {
     list(&path(folder), TASKS).into_iter().map(|file| stem(&file.expect("readable"))).collect()
 }
@@ -36,7 +41,7 @@ fn the_guide_quotes_its_files_and_its_tests_pass() {
     let files: Vec<_> = blocks.filter_map(|block| block.split_once('\n')).collect();
     assert_eq!(files.len(), 7);
     for (name, text) in files {
-        assert_eq!(read(&format!("{EXAMPLE}/{name}")), text, "{name}");
+        assert_eq!(read_content(&format!("{EXAMPLE}/{name}")), text, "{name}");
     }
     let said = run_tests(&path(EXAMPLE));
     assert!(said.contains("\n5 passed in "), "{said}");
@@ -45,7 +50,7 @@ fn the_guide_quotes_its_files_and_its_tests_pass() {
 #[test]
 fn it_has_the_tasks_of_the_library_and_tunes_one() {
     assert_eq!(rules(EXAMPLE), rules("library"), "copy library/tasks to {EXAMPLE}");
-    let task = |folder: &str, rule: &str| read(&format!("{folder}/tasks/{rule}.yaml"));
+    let task = |folder: &str, rule: &str| read_content(&format!("{folder}/tasks/{rule}.yaml"));
     let mut tuned = rules(EXAMPLE);
     tuned.retain(|rule| task(EXAMPLE, rule) != task("library", rule));
     assert_eq!(tuned, ["disk-full"]);

@@ -1,5 +1,8 @@
 //! Splits a command line into flags and arguments. The syntax and the errors are Go's, but flags
-//! may appear anywhere.
+//! may appear anywhere, and `-o` also has the spellings of kubectl and gh.
+
+use crate::command::FORMAT;
+use crate::version;
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Flag {
@@ -25,6 +28,8 @@ pub(crate) struct CommandLine {
     pub(crate) arguments: Vec<String>,
     /// In the order given. A switch has the value `true` or `false`.
     pub(crate) flags: Vec<(&'static str, String)>,
+    /// How `-o` was spelled, such as `--json`.
+    pub(crate) format_spelling: Option<String>,
     /// `-h` or `-help`.
     pub(crate) help: bool,
 }
@@ -47,14 +52,21 @@ impl CommandLine {
                 continue;
             };
             let flag = flag.strip_prefix('-').unwrap_or(flag);
-            let (name, value) =
-                flag.split_once('=').map_or((flag, None), |(name, value)| (name, Some(value)));
+            let (name, value) = split(flag, |name| known.clone().any(|flag| flag.name == name));
             if matches!(name, "h" | "help") {
                 self.help = true;
                 continue;
             }
+            if name == version::COMMAND.name {
+                self.arguments.insert(0, name.to_owned());
+                continue;
+            }
+            if name == FORMAT.name {
+                self.format_spelling = word.split('=').next().map(str::to_owned);
+            }
+
             let flag = known.clone().find(|flag| flag.name == name);
-            let flag = flag.ok_or_else(|| format!("flag provided but not defined: -{name}"))?;
+            let flag = flag.ok_or_else(|| self.undefined_flag(name))?;
             let invalid =
                 |value| format!("invalid boolean value {value:?} for -{name}: parse error");
             let missing = || format!("flag needs an argument: -{name}");
@@ -67,6 +79,14 @@ impl CommandLine {
             self.flags.push((flag.name, value));
         }
         Ok(())
+    }
+
+    /// The error for a flag that the command does not have.
+    pub(crate) fn undefined_flag(&self, name: &str) -> String {
+        match &self.format_spelling {
+            Some(typed) if name == FORMAT.name => format!("flag provided but not defined: {typed}"),
+            _ => format!("flag provided but not defined: -{name}"),
+        }
     }
 
     /// The last value of a flag.
@@ -84,6 +104,19 @@ impl CommandLine {
     }
 }
 
+/// Splits a flag without its dashes into its name and the value in the same word, if any.
+/// `--json`, `--output` and `-ojson` all become `-o`.
+fn split(flag: &str, is_known: impl Fn(&str) -> bool) -> (&str, Option<&str>) {
+    match flag.split_once('=') {
+        Some(("output", value)) => ("o", Some(value)),
+        Some((name, value)) => (name, Some(value)),
+        None if flag == "output" => ("o", None),
+        None if flag == "json" => ("o", Some("json")),
+        None if flag.starts_with('o') && !is_known(flag) => ("o", flag.strip_prefix('o')),
+        None => (flag, None),
+    }
+}
+
 /// Go's `strconv.ParseBool`.
 pub(crate) fn parse_bool(text: &str) -> Option<bool> {
     match text {
@@ -97,7 +130,8 @@ pub(crate) fn parse_bool(text: &str) -> Option<bool> {
 mod tests {
     use super::*;
 
-    const KNOWN: [Flag; 3] = [
+    const KNOWN: [Flag; 4] = [
+        Flag::value("o", "FORMAT", ""),
         Flag::value("url", "URL", ""),
         Flag::value("dbrp", "DB.RP", ""),
         Flag::switch("skipVerify", ""),
@@ -130,6 +164,17 @@ mod tests {
         assert_eq!(given.all("dbrp").collect::<Vec<_>>(), ["a.b", "c.d=e", "-f"]);
         assert_eq!(given.arguments, ["x", "-"]);
         assert!(read("define --help").expect("valid").help);
+    }
+
+    #[test]
+    fn the_format_has_the_spellings_of_kubectl_and_gh() {
+        for line in
+            ["-o json a", "-o=json a", "-ojson a", "--output json a", "--output=json a", "--json a"]
+        {
+            let given = read(line).expect(line);
+            assert_eq!(given.flag("o"), Some("json"), "{line}");
+            assert_eq!(given.arguments, ["a"], "{line}");
+        }
     }
 
     #[test]

@@ -1,6 +1,6 @@
 //! `kapacitor`: tasks, templates, topics and handlers. Flags, messages, tables and exit codes are
 //! those of the original: 0 success, 1 unknown command, 2 invalid command line, 3 failure, 4
-//! invalid URL.
+//! invalid URL. A test or check that finds something wrong exits with 1, too.
 
 mod ack;
 mod alerts;
@@ -39,6 +39,7 @@ mod var_format;
 #[cfg(test)]
 mod tests;
 
+use crate::ctl::doctor;
 use crate::tool::{ExitCodes, Group, Tool};
 use crate::{completion, silence, version};
 
@@ -75,6 +76,7 @@ pub static KAPACITOR: Tool = Tool {
                 silence::EXTEND,
                 silence::EDIT,
                 silence::END,
+                list::SILENCES,
                 alerts::DELETE,
                 service_tests::COMMAND,
             ],
@@ -82,6 +84,7 @@ pub static KAPACITOR: Tool = Tool {
         Group {
             title: "Operating",
             commands: &[
+                doctor::COMMAND,
                 backup::BACKUP,
                 backup::RESTORE,
                 logs::LOGS,

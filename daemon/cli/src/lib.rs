@@ -33,6 +33,8 @@ mod example_tests;
 mod fake_member;
 #[cfg(test)]
 mod library_tests;
+#[cfg(test)]
+mod schemas;
 
 pub use ctl::KAPACITORCTL;
 pub use kapacitor::KAPACITOR;

@@ -96,8 +96,7 @@ pub(crate) async fn change_and_report(
         return Ok(changed.into());
     }
     let unmatched = unmatched.join(", or ");
-    let error =
-        format!("no alert that is {needed} matches {unmatched}: see `kapacitor list alerts`");
+    let error = format!("no {needed} alert matches {unmatched}: see `kapacitor list alerts`");
     Err(format!("{error}\n{advice}{changed}").trim_end().to_owned().into())
 }
 

@@ -5,7 +5,7 @@ use model::Time;
 use notify::{Selector, Silence, SilenceEdit};
 
 use crate::command::{Call, Command, CommandResult, FORMAT, Failure, Output};
-use crate::dates::{self, rfc822};
+use crate::dates;
 use crate::flags::Flag;
 use crate::selector::{ALERT, LEVEL, TAG, TASK, TOPIC};
 use crate::table::left;
@@ -49,8 +49,11 @@ pub(crate) const ADD: Command = Command {
 pub(crate) const LIST: Command = Command {
     name: "silence list",
     arguments: "",
-    about: "Lists silences, including those that ended in the last day.",
-    flags: &[FORMAT],
+    about: "Lists the active silences.",
+    flags: &[
+        Flag::switch("all", "also list those that are scheduled, or have ended in the last day"),
+        FORMAT,
+    ],
     run: |call| Box::pin(list(call)),
 };
 
@@ -162,7 +165,7 @@ fn report(SavedSilence { id, alerts }: SavedSilence, selector: &Selector) -> Out
     if selector.matches_all() {
         note += "It mutes all rules, so the heartbeat stops while it is active.\n";
     }
-    Output { out: id + "\n", note }
+    Output::new(id + "\n", note)
 }
 
 fn author(call: &Call) -> String {
@@ -170,23 +173,46 @@ fn author(call: &Call) -> String {
 }
 
 fn local_time(call: &Call, time: Time) -> String {
-    rfc822(&time.to_string(), &call.environment.zone)
+    dates::reformat(&time.to_string(), "%Y-%m-%d %H:%M %Z", &call.environment.zone)
 }
 
 async fn list(call: Call) -> CommandResult {
-    let silences = call.client()?.get_list(&["silences"], &[]).await?;
-    let columns = ["ID", "Begin", "End", "Author", "Alerts", "Comment"].map(|title| left(title, 0));
-    Ok(call.show_list("silences", silences, columns, |silence: Silence| {
+    let mut silences: Vec<Silence> = call.client()?.get_list(&["silences"], &[]).await?;
+    let now = dates::now();
+
+    let mut notes = Vec::new();
+    if !call.line.is_on("all") {
+        // Without the note, someone who has just scheduled a silence would think that it is lost.
+        if silences.iter().any(|silence| is_scheduled(silence, now)) {
+            notes.push("some silences are scheduled for later: add -all to see them".to_owned());
+        }
+        silences.retain(|silence| silence.is_active(now));
+    }
+
+    let titles = ["ID", "State", "Begin", "End", "Author", "Alerts", "Comment"];
+    let row = |silence: Silence| {
+        let state = state(&silence, now).to_owned();
         let alerts = silence.to_string();
-        [
-            silence.id,
-            local_time(&call, silence.begin),
-            local_time(&call, silence.end),
-            silence.author,
-            alerts,
-            silence.comment,
-        ]
-    }))
+        let [begin, end] = [silence.begin, silence.end].map(|time| local_time(&call, time));
+        [silence.id, state, begin, end, silence.author, alerts, silence.comment]
+    };
+    let table = call.show_list("silences", silences, titles.map(|title| left(title, 0)), row);
+    Ok(Output { out: table.out, ..Output::notes(notes) })
+}
+
+/// True before a silence begins, and between its weekly periods.
+fn is_scheduled(silence: &Silence, now: Time) -> bool {
+    now < silence.end && !silence.is_active(now)
+}
+
+fn state(silence: &Silence, now: Time) -> &'static str {
+    if silence.is_active(now) {
+        "active"
+    } else if is_scheduled(silence, now) {
+        "scheduled"
+    } else {
+        "ended"
+    }
 }
 
 async fn end(call: Call) -> CommandResult {

@@ -3,14 +3,27 @@
 //! earlier output.
 
 use std::fs::File;
-use std::io::{self, IsTerminal, Write as _};
+use std::io::{self, IsTerminal, Write};
 use std::os::fd::AsFd;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::thread;
 use std::time::{Duration, Instant};
 
-/// Words that are highlighted on a terminal, with their ANSI colours.
-const COLOURS: [(&str, u8); 4] = [("CRITICAL", 31), ("FAILED", 31), ("✗", 31), ("WARNING", 33)];
+use anstyle::{AnsiColor, Style};
+
+pub(crate) const PLAIN: Style = Style::new();
+pub(crate) const BOLD: Style = Style::new().bold();
+pub(crate) const RED: Style = AnsiColor::Red.on_default();
+pub(crate) const GREEN: Style = AnsiColor::Green.on_default();
+pub(crate) const YELLOW: Style = AnsiColor::Yellow.on_default();
+pub(crate) const CYAN: Style = AnsiColor::Cyan.on_default();
+
+/// Chooses the style of a line. Commands cannot put colours into their text, which is escaped.
+pub(crate) type LineStyle = fn(&str) -> Style;
+
+/// Words that are highlighted in plain lines.
+const HIGHLIGHTS: [(&str, Style); 4] =
+    [("CRITICAL", RED), ("FAILED", RED), ("✗", RED), ("WARNING", YELLOW)];
 
 /// Commands that finish sooner show no progress.
 const PROGRESS_DELAY: Duration = Duration::from_secs(2);
@@ -24,22 +37,48 @@ const CLEAR_LINE: &str = "\r\x1b[K";
 static PROGRESS: Mutex<Option<(Instant, String)>> = Mutex::new(None);
 
 pub(crate) fn print(text: &str) -> io::Result<()> {
-    let mut out = io::stdout();
-    let no_colour = std::env::var_os("NO_COLOR").is_some_and(|value| !value.is_empty());
-    let text = escape(text);
-    let text = if out.is_terminal() && !no_colour { coloured(text) } else { text };
-    out.write_all(text.as_bytes())?;
-    out.flush()
+    print_styled(text, None)
 }
 
-fn coloured(text: String) -> String {
-    let colour =
-        |text: String, (word, code)| text.replace(word, &format!("\x1b[{code}m{word}\x1b[0m"));
-    COLOURS.into_iter().fold(text, colour)
+pub(crate) fn print_styled(text: &str, style: Option<LineStyle>) -> io::Result<()> {
+    write(io::stdout(), text, style)
 }
 
 pub(crate) fn print_error(text: &str) {
-    let _ = io::stderr().write_all(escape(text).as_bytes());
+    print_styled_error(text, None);
+}
+
+pub(crate) fn print_styled_error(text: &str, style: Option<LineStyle>) {
+    let _ = write(io::stderr(), text, style);
+}
+
+/// Writes in colour if the stream is a terminal, unless `NO_COLOR` is set or `TERM` is `dumb`.
+fn write(
+    mut stream: impl Write + IsTerminal,
+    text: &str,
+    style: Option<LineStyle>,
+) -> io::Result<()> {
+    let mut text = escape(text);
+    if understands_escapes(&stream) && !anstyle_query::no_color() {
+        let lines: Vec<_> = text.split('\n').map(|line| coloured(line, style)).collect();
+        text = lines.join("\n");
+    }
+    stream.write_all(text.as_bytes())?;
+    stream.flush()
+}
+
+fn understands_escapes(stream: &impl IsTerminal) -> bool {
+    stream.is_terminal() && anstyle_query::term_supports_color()
+}
+
+fn coloured(line: &str, style: Option<LineStyle>) -> String {
+    let style = style.map_or(PLAIN, |style| style(line));
+    if !style.is_plain() && !line.is_empty() {
+        return format!("{style}{line}{style:#}");
+    }
+    HIGHLIGHTS.into_iter().fold(line.to_owned(), |line, (word, style)| {
+        line.replace(word, &format!("{style}{word}{style:#}"))
+    })
 }
 
 /// Standard output for data that cannot be escaped. Fails if it is a terminal.
@@ -62,7 +101,7 @@ fn redirected(stream: &(impl AsFd + IsTerminal)) -> Result<File, String> {
 /// If standard error is a terminal, shows a progress line there while the command runs. It has its
 /// own thread, so it also works for commands that block.
 pub(crate) fn start_progress() {
-    if !io::stderr().is_terminal() {
+    if !understands_escapes(&io::stderr()) {
         return;
     }
     *progress_state() = Some((Instant::now(), "working".to_owned()));
@@ -113,9 +152,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn failures_are_coloured() {
-        let text = "a OK\nb CRITICAL\n✗ c\n".to_owned();
-        assert_eq!(coloured(text), "a OK\nb \x1b[31mCRITICAL\x1b[0m\n\x1b[31m✗\x1b[0m c\n");
+    fn a_line_has_its_style_or_else_its_failures_are_coloured() {
+        let style: LineStyle = |line| if line.starts_with('+') { GREEN } else { PLAIN };
+        for (line, expect) in [
+            ("a OK", "a OK"),
+            ("b CRITICAL", "b \x1b[31mCRITICAL\x1b[0m"),
+            ("✗ c", "\x1b[31m✗\x1b[0m c"),
+            ("+d CRITICAL", "\x1b[32m+d CRITICAL\x1b[0m"),
+        ] {
+            assert_eq!(coloured(line, Some(style)), expect);
+        }
     }
 
     #[test]

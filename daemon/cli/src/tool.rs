@@ -8,7 +8,7 @@ use crate::command::{Call, Command, FORMAT, Failure, Output};
 use crate::connection::GLOBAL_FLAGS;
 use crate::environment::Environment;
 use crate::flags::{CommandLine, Flag};
-use crate::terminal;
+use crate::terminal::{self, LineStyle};
 
 /// A command-line tool.
 pub struct Tool {
@@ -54,6 +54,14 @@ pub(crate) struct ExitCodes {
     pub(crate) invalid_url: u8,
 }
 
+/// Verbs of kubectl and gh, and the commands that do the same here.
+const SYNONYMS: [(&[&str], &[&str]); 4] = [
+    (&["get", "ls"], &["list"]),
+    (&["describe", "view"], &["show"]),
+    (&["create"], &["define", "add"]),
+    (&["delete", "remove", "rm"], &["delete", "remove", "end"]),
+];
+
 const EXIT_TESTS_FAILED: u8 = 1;
 const EXIT_USAGE: u8 = 2;
 
@@ -63,15 +71,20 @@ pub(crate) struct Outcome {
     pub(crate) code: u8,
     pub(crate) out: String,
     pub(crate) err: String,
+    pub(crate) style: Option<LineStyle>,
 }
 
 impl Outcome {
+    fn new(code: u8, Output { out, note, style }: Output) -> Self {
+        Self { code, out, err: note, style }
+    }
+
     fn stdout(code: u8, out: String) -> Self {
-        Self { code, out, err: String::new() }
+        Self::new(code, out.into())
     }
 
     fn stderr(code: u8, err: String) -> Self {
-        Self { code, out: String::new(), err }
+        Self::new(code, Output::new(String::new(), err))
     }
 }
 
@@ -82,8 +95,9 @@ impl Tool {
         terminal::start_progress();
         let outcome = self.run(words.collect(), Environment::from_process(commit));
         terminal::stop_progress();
-        terminal::print_error(&outcome.err);
-        match terminal::print(&outcome.out) {
+
+        terminal::print_styled_error(&outcome.err, outcome.style);
+        match terminal::print_styled(&outcome.out, outcome.style) {
             // A reader such as `head` may close the pipe early.
             Err(e) if e.kind() != io::ErrorKind::BrokenPipe => ExitCode::from(self.codes.failed),
             _ => ExitCode::from(outcome.code),
@@ -109,7 +123,7 @@ impl Tool {
         };
         let ExitCodes { failed, invalid_url, .. } = self.codes;
         match result {
-            Ok(Output { out, note }) => Outcome { code: 0, out, err: note },
+            Ok(output) => Outcome::new(0, output),
             Err(Failure::Usage(text)) => Outcome::stderr(EXIT_USAGE, format!("{text}\n{help}")),
             Err(Failure::MissingFlag(text)) => {
                 Outcome::stderr(failed, format!("{help}\nError: {text}\n"))
@@ -118,9 +132,7 @@ impl Tool {
             Err(Failure::Error(text)) => Outcome::stderr(failed, format!("Error: {text}\n")),
             Err(Failure::Report(out)) => Outcome::stdout(failed, out),
             Err(Failure::TestsFailed(out)) => Outcome::stdout(EXIT_TESTS_FAILED, out),
-            Err(Failure::InvalidFiles(Output { out, note })) => {
-                Outcome { code: EXIT_TESTS_FAILED, out, err: note }
-            }
+            Err(Failure::InvalidFiles(output)) => Outcome::new(EXIT_TESTS_FAILED, output),
         }
     }
 
@@ -149,21 +161,35 @@ impl Tool {
         let group =
             group.filter(|group| self.commands().any(|command| command.name.starts_with(group)));
         let known_words = usize::from(group.is_some());
-        let help = self.overview(&group.unwrap_or_default());
+        let prefix = group.unwrap_or_default();
+        let help = self.overview(&prefix);
         let code = self.codes.unknown_command;
         match (parsed, line.arguments.get(..=known_words)) {
             (Err(text), _) => Outcome::stderr(EXIT_USAGE, format!("{text}\n{help}")),
             (_, Some(name)) => {
-                Outcome::stderr(code, format!("Unknown command {}\n\n{help}", name.join(" ")))
+                let advice = self.suggestion(&prefix, &name[known_words]).unwrap_or(help);
+                Outcome::stderr(code, format!("Unknown command {}\n\n{advice}", name.join(" ")))
             }
             _ if line.help => Outcome::stdout(0, help),
             _ => Outcome::stderr(code, help),
         }
     }
 
+    /// Suggests a correction for the unknown `word` that follows `prefix`: a synonym, or else a
+    /// command with a similar spelling.
+    fn suggestion(&self, prefix: &str, word: &str) -> Option<String> {
+        let rests = self.commands().filter_map(|command| command.name.strip_prefix(prefix));
+        let known = rests.filter_map(|rest| rest.split(' ').next());
+        let synonyms = SYNONYMS.iter().find(|(verbs, _)| verbs.contains(&word));
+        let synonym = synonyms.and_then(|(_, ours)| known.clone().find(|name| ours.contains(name)));
+        let meant = synonym.or_else(|| model::nearest(word, known))?;
+        Some(format!("Did you mean \"{} {prefix}{meant}\"?\n", self.name))
+    }
+
     /// The help for the commands whose names start with `prefix`. Without one, it fits a screen.
     fn overview(&self, prefix: &str) -> String {
-        let Self { name, about, .. } = self;
+        let name = self.name;
+        let about = if prefix.is_empty() { format!("{}\n", self.about) } else { String::new() };
         let summary = |command: &Command| {
             (command.name.to_owned(), command.about.lines().next().unwrap_or_default())
         };
@@ -178,7 +204,7 @@ impl Tool {
             section("Commands", commands.map(summary).collect())
         };
         format!(
-            "Usage: {name} [options] {prefix}[command] [args]\n{about}\n{commands}\n\
+            "Usage: {name} [options] {prefix}[command] [args]\n{about}{commands}\n\
              Run \"{name} {prefix}[command] -h\" for its options, such as -url for the member.\n"
         )
     }
@@ -195,7 +221,7 @@ impl Tool {
 fn run_command(command: &Command, call: Call) -> Result<Output, Failure> {
     for (name, value) in &call.line.flags {
         if !command.flags.iter().chain(GLOBAL_FLAGS).any(|flag| flag.name == *name) {
-            return Err(Failure::Usage(format!("flag provided but not defined: -{name}")));
+            return Err(Failure::Usage(call.line.undefined_flag(name)));
         }
         let is_format = |flag: &Flag| (flag.name, flag.value) == (*name, FORMAT.value);
         if *name == FORMAT.name

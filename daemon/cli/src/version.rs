@@ -1,16 +1,21 @@
 //! `version`, for both tools.
 
-use crate::command::{Call, Command};
+use serde_json::json;
+
+use crate::command::{Call, Command, FORMAT, Output};
 
 pub(crate) const COMMAND: Command = Command {
     name: "version",
     arguments: "",
     about: "Prints the version of this tool.",
-    flags: &[],
-    run: |call| Box::pin(async move { Ok(version(&call).into()) }),
+    flags: &[FORMAT],
+    run: |call| Box::pin(async move { Ok(run(&call)) }),
 };
 
-fn version(call: &Call) -> String {
+fn run(call: &Call) -> Output {
+    let product = call.tool.product;
+    let version = env!("CARGO_PKG_VERSION");
     let commit = call.environment.commit.unwrap_or("unknown");
-    format!("{} {} (git: HEAD {commit})\n", call.tool.product, env!("CARGO_PKG_VERSION"))
+    let data = json!({"product": product, "version": version, "commit": commit});
+    call.show(&data, || format!("{product} {version} (git: HEAD {commit})\n"))
 }

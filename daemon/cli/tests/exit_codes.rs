@@ -20,8 +20,10 @@ fn help_and_version_go_to_standard_output() {
     for (program, word, expect) in [
         (KAPACITOR, "help", "Usage: kapacitor ["),
         (KAPACITOR, "version", env!("CARGO_PKG_VERSION")),
+        (KAPACITOR, "--version", env!("CARGO_PKG_VERSION")),
         (KAPACITORCTL, "help", "Usage: kapacitorctl ["),
         (KAPACITORCTL, "version", env!("CARGO_PKG_VERSION")),
+        (KAPACITORCTL, "--version", env!("CARGO_PKG_VERSION")),
     ] {
         let (code, out, err) = run(program, &[word]);
         assert_eq!((code, err.as_str()), (Some(0), ""), "{program} {word}");
@@ -34,6 +36,10 @@ fn failures_go_to_standard_error_with_the_exit_codes_of_the_original() {
     for (program, words, expect_code, expect) in [
         (KAPACITOR, &["nonsense"][..], 1, "Unknown command nonsense"),
         (KAPACITOR, &["list", "tasks", "-url", NOWHERE], 3, "127.0.0.1:1"),
+        (KAPACITOR, &["list", "-nonsense"], 2, "not defined: -nonsense"),
+        (KAPACITOR, &["check", "/nonsense"], 3, "/nonsense"),
+        (KAPACITOR, &["list", "tasks", "-url", "ftp://a"], 4, "Unsupported protocol"),
+        (KAPACITORCTL, &["member", "list", "-url", "ftp://a"], 2, "Unsupported protocol"),
         (KAPACITORCTL, &["nonsense"], 2, "Unknown command nonsense"),
         (KAPACITORCTL, &["member", "list", "-url", NOWHERE], 1, "127.0.0.1:1"),
     ] {

@@ -32,6 +32,10 @@ impl Address {
     ///
     /// Credentials in front of the host take precedence over those in the query. Other parameters
     /// are ignored.
+    ///
+    /// # Errors
+    /// [`InvalidAddress::Scheme`] unless the text begins with `http://` or `https://`, and
+    /// [`InvalidAddress::Malformed`] if the rest is not a URL with a host.
     pub fn parse(text: &str) -> Result<(Self, Option<Login>), InvalidAddress> {
         let (scheme, rest) = text.split_once("://").unwrap_or(("", text));
         if !matches!(scheme.to_ascii_lowercase().as_str(), "http" | "https") {

@@ -16,7 +16,7 @@ use crate::{Client, Error, Level};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum AlertState {
-    /// On, and neither acknowledged nor silenced.
+    /// Firing, and neither acknowledged nor silenced.
     Firing,
     Acknowledged,
     Silenced,
@@ -57,7 +57,7 @@ pub struct Alert {
     pub due: Option<String>,
     pub silenced_until: Option<String>,
     pub acknowledged_by: Option<Str>,
-    /// Set if the alert is on, although its points have stopped.
+    /// Set if the alert is firing, although its points have stopped.
     pub no_data_since: Option<String>,
 }
 
@@ -115,7 +115,10 @@ pub struct EndedAlerts {
 }
 
 impl Client {
-    /// Without a state, lists all alerts that are on or pending.
+    /// Without a state, lists all alerts that are firing or pending.
+    ///
+    /// # Errors
+    /// Status 400 if a parameter is invalid, besides the [errors of any request](Self#errors).
     pub async fn alerts(
         &self,
         selector: &Selector,
@@ -126,6 +129,9 @@ impl Client {
     }
 
     /// `range` has the parameters `since` and `until`, if they are given.
+    ///
+    /// # Errors
+    /// Status 400 if a parameter is invalid, besides the [errors of any request](Self#errors).
     pub async fn history(
         &self,
         selector: &Selector,
@@ -134,11 +140,17 @@ impl Client {
         self.select(Method::GET, "history", selector, range).await?.decode()
     }
 
+    /// # Errors
+    /// Status 400 if a parameter is invalid, besides the [errors of any request](Self#errors).
     pub async fn end_alerts(&self, selector: &Selector) -> Result<EndedAlerts, Error> {
         self.select(Method::DELETE, "alerts", selector, &[]).await?.decode()
     }
 
     /// Returns the ids of the acknowledged alerts. `author` counts only without a login.
+    ///
+    /// # Errors
+    /// Status 400 if the selector is invalid or selects too many alerts, besides the
+    /// [errors of any request](Self#errors).
     pub async fn acknowledge(
         &self,
         selector: &Selector,
@@ -154,16 +166,25 @@ impl Client {
     }
 
     /// Returns the ids of the alerts that are no longer acknowledged.
+    ///
+    /// # Errors
+    /// Status 400 if a parameter is invalid, besides the [errors of any request](Self#errors).
     pub async fn unacknowledge(&self, selector: &Selector) -> Result<Vec<Str>, Error> {
         let response = self.select(Method::DELETE, "acknowledgements", selector, &[]).await?;
         response.decode_list("withdrawn")
     }
 
+    /// # Errors
+    /// Status 400 if the silence is invalid, besides the [errors of any request](Self#errors).
     pub async fn add_silence(&self, silence: &Silence) -> Result<SavedSilence, Error> {
         self.post(&["silences"], json!(silence)).await?.decode()
     }
 
     /// The result has a new id if the edit has replaced the silence.
+    ///
+    /// # Errors
+    /// Status 404 if there is no such silence, and 400 if the edit is invalid, besides the
+    /// [errors of any request](Self#errors).
     pub async fn edit_silence(&self, id: &str, edit: &SilenceEdit) -> Result<SavedSilence, Error> {
         self.call(Method::PATCH, &["silences", id], &[], Some(json!(edit))).await?.decode()
     }

@@ -57,7 +57,7 @@ pub struct Rule {
     pub dbrps: Vec<DbRp>,
 }
 
-/// A definition before and after, as text for a diff. The values of a handler's options are hidden.
+/// A definition before and after, as text for a diff. The secrets of a handler are hidden.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Change {
     /// Such as `task cpu`.
@@ -70,7 +70,11 @@ pub struct Change {
 }
 
 impl Client {
-    /// The error has one line for each invalid file.
+    /// Applies a folder of definitions. A dry run only reports the differences.
+    ///
+    /// # Errors
+    /// Status 400, with one line for each invalid file; then nothing has changed. After status 500,
+    /// some changes may have been made. See also the [errors of any request](Self#errors).
     pub async fn apply(&self, request: &ApplyRequest, dry_run: bool) -> Result<Applied, Error> {
         let query = [("dry-run", if dry_run { "true" } else { "false" })];
         self.call(Method::POST, &["apply"], &query, Some(json!(request))).await?.decode()

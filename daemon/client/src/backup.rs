@@ -15,11 +15,17 @@ pub struct Restored {
 }
 
 impl Client {
+    /// # Errors
+    /// Only the [errors of any request](Self#errors).
     pub async fn backup(&self) -> Result<Download, Error> {
         self.download(&["storage", "backup"], &[]).await
     }
 
     /// Adds the definitions of a backup that the cluster lacks.
+    ///
+    /// # Errors
+    /// Status 400 if the backup is incomplete, and 413 if it is too large, besides the
+    /// [errors of any request](Self#errors).
     pub async fn restore(&self, backup: impl Into<Body>) -> Result<Restored, Error> {
         let request = self.request(Method::POST, &["storage", "restore"]);
         let response = self.send(request.body(backup).timeout(TIMEOUT)).await?;

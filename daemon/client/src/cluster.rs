@@ -217,17 +217,27 @@ impl fmt::Display for Status {
 }
 
 impl Client {
+    /// # Errors
+    /// Only the [errors of any request](Self#errors).
     pub async fn cluster(&self) -> Result<Cluster, Error> {
         self.get(&["cluster"], &[]).await
     }
 
     /// Makes any member of the cluster connect to every port of every other member.
+    ///
+    /// # Errors
+    /// Only the [errors of any request](Self#errors).
     pub async fn check(&self, member: MemberId) -> Result<MemberCheck, Error> {
         self.get(&["cluster", "check"], &[("member", &member.to_string())]).await
     }
 
     /// Adds the member at `rpc_address` (`host:port`) to this member's cluster. `code` is from the
     /// new member's invitation, if one is needed. Safe to repeat. For admins.
+    ///
+    /// # Errors
+    /// Status 502 if the new member cannot be reached or does not join, 400 if it cannot be added,
+    /// and 409 if this member cannot add one now. See also the
+    /// [errors of any request](Self#errors).
     pub async fn add_member(&self, rpc_address: &str, code: Option<&str>) -> Result<(), Error> {
         let mut body = json!({"rpc-address": rpc_address});
         if let Some(code) = code {
@@ -237,16 +247,26 @@ impl Client {
     }
 
     /// For admins.
+    ///
+    /// # Errors
+    /// Only the [errors of any request](Self#errors).
     pub async fn invite(&self) -> Result<Invitation, Error> {
         self.call(Method::POST, &["cluster", "invitation"], &[], None).await?.decode()
     }
 
     /// Puts a member that has started from a backup to work. For admins.
+    ///
+    /// # Errors
+    /// Only the [errors of any request](Self#errors).
     pub async fn confirm(&self) -> Result<(), Error> {
         self.call(Method::POST, &["cluster", "confirmation"], &[], None).await.map(drop)
     }
 
     /// Removes any member, including this one. For admins.
+    ///
+    /// # Errors
+    /// Status 404 if no member has the id. Status 409 if it is the last member, or cannot be
+    /// removed now. See also the [errors of any request](Self#errors).
     pub async fn remove_member(&self, id: MemberId) -> Result<(), Error> {
         self.delete(&["cluster", "members", &id.to_string()]).await
     }

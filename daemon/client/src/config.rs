@@ -45,6 +45,9 @@ impl ConfigElement {
 
 impl Client {
     /// The elements of every section, by section name.
+    ///
+    /// # Errors
+    /// Only the [errors of any request](Self#errors).
     pub async fn config(&self) -> Result<BTreeMap<String, Vec<ConfigElement>>, Error> {
         let Sections { sections } = self.get(&["config"], &[]).await?;
         Ok(sections
@@ -54,17 +57,28 @@ impl Client {
     }
 
     /// Overrides options of the element at [`ConfigElement::path`].
+    ///
+    /// # Errors
+    /// [`Error::Refused`] if the result would be invalid, with status 403 if overrides are
+    /// disabled. See also the [errors of any request](Self#errors).
     pub async fn set_options(&self, path: &str, options: Json) -> Result<(), Error> {
         let (section, element) = path.split_once('/').unwrap_or((path, ""));
         self.post(&["config", section, element], json!({"set": options})).await.map(drop)
     }
 
+    /// # Errors
+    /// [`Error::Refused`] if the result would be invalid, with status 403 if overrides are
+    /// disabled. See also the [errors of any request](Self#errors).
     pub async fn add_element(&self, section: &str, options: Json) -> Result<(), Error> {
         self.post(&["config", section], json!({"add": options})).await.map(drop)
     }
 
     /// Makes the member drop its subscriptions in one InfluxDB, or (`false`) follow its
     /// configuration file again.
+    ///
+    /// # Errors
+    /// [`Error::Refused`] if the result would be invalid, with status 403 if overrides are
+    /// disabled. See also the [errors of any request](Self#errors).
     pub async fn disable_subscriptions(&self, influxdb: &str, disable: bool) -> Result<(), Error> {
         let option = "disable-subscriptions";
         let body =

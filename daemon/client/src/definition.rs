@@ -22,6 +22,8 @@ pub enum Place {
     Key(String),
     /// One of its vars.
     Var(String),
+    /// One of the options of a handler.
+    HandlerOption(String),
     /// An offset in its text, in bytes.
     Offset(usize),
 }
@@ -37,6 +39,10 @@ impl InvalidDefinition {
 
     pub fn var(name: &str, message: impl Into<String>) -> Self {
         Self { message: message.into(), place: Place::Var(name.to_owned()) }
+    }
+
+    pub fn option(name: &str, message: impl Into<String>) -> Self {
+        Self { message: message.into(), place: Place::HandlerOption(name.to_owned()) }
     }
 }
 
@@ -62,7 +68,7 @@ pub const TEMPLATE_KEYS: &[&str] = &["id", "type", "script", "vars"];
 
 /// Keys that only responses use. They are ignored, so that a response can be sent back as a
 /// request.
-const READ_ONLY_KEYS: [&str; 11] = [
+pub const READ_ONLY_KEYS: [&str; 11] = [
     "link",
     "dot",
     "executing",
@@ -77,6 +83,9 @@ const READ_ONLY_KEYS: [&str; 11] = [
 ];
 
 /// Rejects unknown keys in a definition: a typo would silently drop a setting.
+///
+/// # Errors
+/// Names the first key that is neither in `known` nor read-only.
 pub fn check_keys(fields: &Map<String, Json>, known: &[&str]) -> Result<(), InvalidDefinition> {
     let mut keys = fields.keys().map(String::as_str).filter(|key| !READ_ONLY_KEYS.contains(key));
     let unknown = |key| Some(InvalidDefinition::key(key, model::unknown_key([key], known)?));
@@ -100,6 +109,9 @@ pub struct TaskRequest {
 
 impl TaskRequest {
     /// `keys` is [`TASK_KEYS`] or [`TEMPLATE_KEYS`].
+    ///
+    /// # Errors
+    /// Names the key that is unknown, or whose value has the wrong type.
     pub fn from_json(
         mut fields: Map<String, Json>,
         keys: &[&str],

@@ -19,6 +19,9 @@ pub struct Download {
 }
 
 impl Client {
+    /// # Errors
+    /// The [errors of any request](Self#errors), until the response begins. Later ones come from
+    /// [`Download::next_chunk`].
     pub async fn download(
         &self,
         path: ApiPath<'_>,
@@ -41,6 +44,10 @@ impl Download {
     }
 
     /// Returns `None` at the end of the response.
+    ///
+    /// # Errors
+    /// [`Error::Interrupted`] if the connection breaks, and [`Error::Unreachable`] if the download
+    /// times out.
     pub async fn next_chunk(&mut self) -> Result<Option<Vec<u8>>, Error> {
         let chunk = self.response.chunk().await;
         Ok(chunk.map_err(|e| Error::from_transport(&self.address, e))?.map(Vec::from))

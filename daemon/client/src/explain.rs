@@ -99,7 +99,9 @@ pub fn split_times(text: &str) -> Vec<(&str, Option<Time>)> {
     for (space, _) in text.match_indices(' ') {
         let word = text[space + 1..].split(' ').next().unwrap_or_default();
         let word = word.trim_end_matches(['.', ',', ';', ':', ')']);
-        if let Some(time) = word.parse().ok().filter(|_| word.ends_with('Z')) {
+        if word.ends_with('Z')
+            && let Ok(time) = word.parse()
+        {
             pieces.push((&text[start..=space], Some(time)));
             start = space + 1 + word.len();
         }

@@ -8,10 +8,12 @@ use std::path::{self, Path, PathBuf};
 
 use alert::{HandlerSpec, REDACTED};
 use notify::HandlerError;
+use serde::Deserialize as _;
 use serde_json::{Map, Value as Json, json};
 
 pub use self::walk::{Unreadable, confine, walk};
-use crate::definition::{InvalidDefinition, Place, TASK_KEYS, TaskRequest, check_keys};
+use crate::definition::{InvalidDefinition, TASK_KEYS, TaskRequest, check_keys};
+use crate::lost_value;
 
 pub const TEMPLATES: &str = "templates";
 pub const TASKS: &str = "tasks";
@@ -35,6 +37,10 @@ pub fn is_script(file: &Path) -> bool {
 }
 
 /// Returns the definition files in and below a subfolder, sorted. A missing subfolder has none.
+///
+/// # Errors
+/// An entry is an error if [`walk()`] rejects it, or if it is inside a folder that has the name of
+/// a subfolder. The other files are still listed.
 pub fn list(root: &Path, subfolder: &str) -> Vec<Result<PathBuf, Unreadable>> {
     let start = root.join(subfolder);
     if start.symlink_metadata().is_err_and(|error| error.kind() == ErrorKind::NotFound) {
@@ -78,6 +84,10 @@ pub fn stem(file: &Path) -> String {
 }
 
 /// Parses a file of [`TASKS`].
+///
+/// # Errors
+/// If the text is not a map, has an unknown key or a value of the wrong type, or is a test file. A
+/// script never fails, because it is not parsed here.
 pub fn parse_task(file: &Path, text: &str) -> Result<TaskRequest, InvalidDefinition> {
     if is_script(file) {
         return Ok(TaskRequest { id: stem(file), script: text.to_owned(), ..Default::default() });
@@ -99,17 +109,35 @@ pub fn parse_task(file: &Path, text: &str) -> Result<TaskRequest, InvalidDefinit
 
 /// Parses a file of [`HANDLERS`]. Also returns its content as JSON, which does not depend on its
 /// layout.
+///
+/// # Errors
+/// If the text is not a map, lacks a required key, or has an unknown key or a value of the wrong
+/// type. Options are not checked.
 pub fn parse_handler(text: &str) -> Result<(HandlerSpec, String), InvalidDefinition> {
     let fields = object(text)?;
     check_keys(&fields, &HandlerSpec::KEYS)?;
-    let json = Json::Object(fields).to_string();
+    let json = Json::Object(fields.clone()).to_string();
     // The parser's error may quote a value, and options contain secrets.
-    let spec = HandlerSpec::from_json(json.as_bytes()).map_err(|_| {
-        InvalidDefinition::whole(
-            "invalid handler: expected strings for `topic`, `id` and `kind`, a list of strings or a lambda for `match`, and a map for `options`",
-        )
-    })?;
+    let spec = HandlerSpec::from_json(json.as_bytes()).map_err(|_| wrong_type(&fields))?;
+    if let Some(key) = ["id", "topic", "kind"].into_iter().find(|key| !fields.contains_key(*key)) {
+        return Err(InvalidDefinition::whole(format!("`{key}` is missing")));
+    }
+    lost_value::check_options(text, &spec.options)?;
     Ok((spec, json))
+}
+
+/// Names the key of a handler whose value has the wrong type, without showing the value.
+fn wrong_type(fields: &Map<String, Json>) -> InvalidDefinition {
+    // serde does not name the key, so look for the first one that fails alone.
+    let fails = |key: &&String| HandlerSpec::deserialize(json!({*key: fields[*key]})).is_err();
+    let key = fields.keys().find(fails).map_or("", String::as_str);
+    let expected = match key {
+        "match" => "a list of strings such as [team=db], or a lambda: remove it to match all",
+        "notify" => "a map: write `notify: {}` for the defaults",
+        "options" => "a map",
+        _ => "a string",
+    };
+    InvalidDefinition::key(key, format!("`{key}` must be {expected}"))
 }
 
 /// Hides the strings of a handler's options wherever an error quotes them. They may be secrets.
@@ -139,10 +167,7 @@ fn hide(error: String, option: &Json) -> String {
 
 /// Parses YAML, which includes JSON.
 fn object(text: &str) -> Result<Map<String, Json>, InvalidDefinition> {
-    let malformed = |error: serde_yaml::Error| InvalidDefinition {
-        message: error.to_string(),
-        place: error.location().map_or(Place::Whole, |at| Place::Offset(at.index())),
-    };
+    let malformed = |error: serde_yaml::Error| lost_value::explain_syntax_error(text, &error);
     match serde_yaml::from_str(text).map_err(malformed)? {
         Json::Object(fields) => Ok(fields),
         _ => Err(InvalidDefinition::whole("invalid definition: expected keys with values")),

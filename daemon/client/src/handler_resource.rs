@@ -22,6 +22,9 @@ pub struct SecretKey {
 }
 
 /// Converts a spec to the form of the API. `read` returns the value for each `secretKeyRef`.
+///
+/// # Errors
+/// If a `secretKeyRef` or the `match` has the wrong shape.
 pub fn convert(
     spec: &Json,
     id: &str,
@@ -47,7 +50,11 @@ pub fn convert(
     })
 }
 
-/// Returns the Secrets that a spec needs, or its first mistake.
+/// Returns the Secrets that a spec needs.
+///
+/// # Errors
+/// The first mistake in the spec, with the key that it is in, if that is known. Values from Secrets
+/// are not checked.
 pub fn check(spec: &Json) -> Result<Vec<SecretKey>, InvalidDefinition> {
     let invalid = |key, text: String| Err(InvalidDefinition::key(key, text));
     let mut secrets = Vec::new();
@@ -76,6 +83,9 @@ pub fn check(spec: &Json) -> Result<Vec<SecretKey>, InvalidDefinition> {
         Err(HandlerError::Kind(KindError::Value(_))) if !secrets.is_empty() => Ok(secrets),
         Err(error @ HandlerError::Kind(KindError::Unknown(_))) => {
             invalid("kind", format!("spec.kind: {error}"))
+        }
+        Err(HandlerError::Kind(ref error @ KindError::Options { ref option, .. })) => {
+            Err(InvalidDefinition::option(option, format!("spec.options: {error}")))
         }
         Err(error @ (HandlerError::Match(_) | HandlerError::Matcher(_))) => {
             invalid("match", format!("spec.match: {error}"))

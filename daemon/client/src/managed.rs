@@ -151,11 +151,17 @@ impl ManagedChange {
 }
 
 impl Client {
+    /// # Errors
+    /// Only the [errors of any request](Self#errors).
     pub async fn managed(&self) -> Result<Vec<ManagedState>, Error> {
         self.get_list(&["managed"], &[]).await
     }
 
     /// Makes all valid changes, and returns the others.
+    ///
+    /// # Errors
+    /// Only the [errors of any request](Self#errors). An invalid change is a [`Rejection`], not an
+    /// error.
     pub async fn change_managed(&self, changes: &[ManagedChange]) -> Result<Vec<Rejection>, Error> {
         self.post(&["managed"], json!({"changes": changes})).await?.decode_list("rejections")
     }

@@ -34,11 +34,17 @@ pub struct ProblemList {
 
 impl Client {
     /// The problems of the whole cluster.
+    ///
+    /// # Errors
+    /// Only the [errors of any request](Self#errors).
     pub async fn problems(&self) -> Result<Vec<Problem>, Error> {
         Ok(self.problem_list().await?.problems)
     }
 
     /// The problems of the whole cluster, and whether it is idle.
+    ///
+    /// # Errors
+    /// Only the [errors of any request](Self#errors).
     pub async fn problem_list(&self) -> Result<ProblemList, Error> {
         self.get(&["problems"], &[]).await
     }

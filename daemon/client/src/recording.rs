@@ -46,6 +46,10 @@ pub struct Replay {
 
 impl Client {
     /// Starts a recording or a replay, for example at `["recordings", "stream"]`.
+    ///
+    /// # Errors
+    /// [`Error::Refused`] if the job cannot begin, besides the
+    /// [errors of any request](Self#errors). A later failure shows only in the status of the job.
     pub async fn start_job(&self, path: ApiPath<'_>, body: Json) -> Result<BackgroundJob, Error> {
         self.post(path, body).await?.decode()
     }

@@ -53,6 +53,17 @@ impl Default for Options {
 }
 
 /// A client for one member. Cheap to clone; clones share connections.
+///
+/// # Errors
+/// Any request can fail in these ways:
+/// - [`Error::Unreachable`] or [`Error::Untrusted`] if there is no connection, or no response in
+///   time.
+/// - [`Error::Interrupted`] if the connection breaks.
+/// - [`Error::NotTheApi`] if the response is not that of a member, or exceeds [`Options::memory`].
+/// - [`Error::Refused`] if the member returns an error status, such as 401 without a valid login
+///   or 403 without the permission. A status that a method names is that of this variant.
+///
+/// After a timeout or a broken connection, the member may have carried out the request.
 #[derive(Clone)]
 pub struct Client {
     http: reqwest::Client,
@@ -72,7 +83,11 @@ pub(crate) struct ApiResponse<'a> {
 }
 
 impl Client {
-    /// Validates the options. Does not connect yet.
+    /// Creates a client. Does not connect yet.
+    ///
+    /// # Errors
+    /// [`Error::Address`] if the URL is invalid, and [`Error::Setup`] if the certificates to trust
+    /// cannot be used.
     pub fn new(options: Options) -> Result<Self, Error> {
         let Options { url, trust, token, timeout, memory, user_agent } = options;
         let (address, login) = Address::parse(&url)?;

@@ -10,6 +10,9 @@ use serde_json::Value as Json;
 const PREFIX: &str = "KAPACITOR_SECRET_";
 
 /// Reads a secret from its variable, or from the file that the variable with `_FILE` names.
+///
+/// # Errors
+/// If the secret is missing or empty, or its file cannot be read.
 pub fn read(name: &str, environment: impl Fn(&str) -> Option<String>) -> Result<String, String> {
     let variable = format!("{PREFIX}{name}");
     // CI systems set a secret that they do not have to the empty string.
@@ -30,6 +33,10 @@ pub fn read(name: &str, environment: impl Fn(&str) -> Option<String>) -> Result<
 }
 
 /// Replaces the references in the options, and marks their values as secrets.
+///
+/// # Errors
+/// If `lookup` fails, or the values together exceed the size of a spec. The error names the option.
+/// Earlier references have been replaced by then.
 pub fn fill(
     spec: &mut HandlerSpec,
     mut lookup: impl FnMut(&str) -> Result<String, String>,

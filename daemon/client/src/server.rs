@@ -37,6 +37,10 @@ pub struct StatisticsSet {
 
 impl Client {
     /// Returns the member's version.
+    ///
+    /// # Errors
+    /// [`Error::NotTheApi`] if the response has no version, besides the
+    /// [errors of any request](Self#errors).
     pub async fn ping(&self) -> Result<String, Error> {
         let response = self.call(Method::GET, &["ping"], &[], None).await?;
         let version =
@@ -46,20 +50,31 @@ impl Client {
     }
 
     /// `level` is DEBUG, INFO or ERROR, in upper or lower case.
+    ///
+    /// # Errors
+    /// Status 400 for any other level, besides the [errors of any request](Self#errors).
     pub async fn set_log_level(&self, level: &str) -> Result<(), Error> {
         self.post(&["loglevel"], json!({"level": level})).await.map(drop)
     }
 
     /// Makes the member create its missing subscriptions in InfluxDB now.
+    ///
+    /// # Errors
+    /// Only the [errors of any request](Self#errors).
     pub async fn sync_subscriptions(&self) -> Result<(), Error> {
         self.call(Method::POST, &["subscriptions"], &[], None).await.map(drop)
     }
 
+    /// # Errors
+    /// Only the [errors of any request](Self#errors).
     pub async fn statistics(&self) -> Result<Statistics, Error> {
         self.get(&["debug", "vars"], &[]).await
     }
 
     /// All statistics, as the JSON text that the member sent.
+    ///
+    /// # Errors
+    /// Only the [errors of any request](Self#errors).
     pub async fn statistics_text(&self) -> Result<String, Error> {
         let response = self.call(Method::GET, &["debug", "vars"], &[], None).await?;
         response.decode::<serde::de::IgnoredAny>()?;

@@ -216,20 +216,32 @@ pub struct DefinitionChange {
 
 impl Client {
     /// The tasks whose ids match a glob pattern, sorted by id. See [`Client::list`].
+    ///
+    /// # Errors
+    /// Only the [errors of any request](Self#errors).
     pub async fn tasks(&self, pattern: &str, fields: &[&str]) -> Result<Vec<Task>, Error> {
         self.list("tasks", pattern, fields).await
     }
 
+    /// # Errors
+    /// Status 404 if the task does not exist, besides the [errors of any request](Self#errors).
     pub async fn task(&self, id: &str) -> Result<Task, Error> {
         self.get(&["tasks", id], &[]).await
     }
 
     /// Enables a task, and starts it without its state. Its alerts keep their levels until it can
     /// judge them.
+    ///
+    /// # Errors
+    /// Status 404 if the task does not exist, and another [`Error::Refused`] if it cannot start.
+    /// See also the [errors of any request](Self#errors).
     pub async fn reload_task(&self, id: &str) -> Result<Notes, Error> {
         Ok(self.post(&["tasks", id, "reload"], json!({})).await?.notes())
     }
 
+    /// # Errors
+    /// Status 404 if the task does not exist, and another [`Error::Refused`] if it cannot start.
+    /// See also the [errors of any request](Self#errors).
     pub async fn set_task_enabled(&self, id: &str, enabled: bool) -> Result<Notes, Error> {
         let status = if enabled { "enabled" } else { "disabled" };
         self.update(&["tasks", id], &json!({"status": status})).await

@@ -68,8 +68,8 @@ const PONG: &str =
 #[tokio::test]
 async fn a_certificate_is_trusted_by_its_authority_or_blindly() {
     let (url, authority) = serve_tls(PONG).await;
-    let (_, of_another) = serve_tls(PONG).await;
-    for trust in [Trust::System, Trust::Only(of_another)] {
+    let (_, other_authority) = serve_tls(PONG).await;
+    for trust in [Trust::System, Trust::Only(other_authority)] {
         let error = client(&url, trust).ping().await.expect_err("not trusted");
         assert!(matches!(error, Error::Untrusted { .. }), "{error}");
         let begin = format!("cannot reach {url}: its certificate is not trusted (");

@@ -39,18 +39,27 @@ pub struct TopicEventState {
 
 impl Client {
     /// The topics whose ids match a glob pattern and whose level is at least `min`, sorted by id.
+    ///
+    /// # Errors
+    /// Only the [errors of any request](Self#errors).
     pub async fn topics(&self, pattern: &str, min: Level) -> Result<Vec<Topic>, Error> {
         let query = [("pattern", pattern), ("min-level", min.name())];
         self.get_list(&["alerts", "topics"], &query).await
     }
 
     /// The events of a topic whose level is at least `min`.
+    ///
+    /// # Errors
+    /// Status 404 if the topic does not exist, besides the [errors of any request](Self#errors).
     pub async fn events(&self, topic: &str, min: Level) -> Result<Vec<TopicEvent>, Error> {
         self.get_list(&["alerts", "topics", topic, "events"], &[("min-level", min.name())]).await
     }
 
     /// The handlers of a topic whose ids match a glob pattern, sorted by id. An unknown topic has
     /// none.
+    ///
+    /// # Errors
+    /// Only the [errors of any request](Self#errors).
     pub async fn handlers(&self, topic: &str, pattern: &str) -> Result<Vec<HandlerSpec>, Error> {
         let path = ["alerts", "topics", topic, "handlers"];
         let handlers = self.get_list(&path, &[("pattern", pattern)]).await?.into_iter();
@@ -58,6 +67,9 @@ impl Client {
     }
 
     /// The handlers of all topics, without those in scripts.
+    ///
+    /// # Errors
+    /// Only the [errors of any request](Self#errors).
     pub async fn all_handlers(&self) -> Result<Vec<HandlerSpec>, Error> {
         let mut handlers = Vec::new();
         for topic in self.topics("", Level::Ok).await? {
@@ -70,6 +82,10 @@ impl Client {
 
     /// Creates a handler, or replaces the one with the same id and topic. Returns the member's
     /// notes about it.
+    ///
+    /// # Errors
+    /// [`Error::Refused`] if the member rejects the new value, besides the
+    /// [errors of any request](Self#errors).
     pub async fn define_handler(&self, spec: &HandlerSpec) -> Result<Vec<String>, Error> {
         let path = ["alerts", "topics", &spec.topic, "handlers", &spec.id];
         match self.find::<HandlerSpec>(&path).await? {

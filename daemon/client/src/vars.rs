@@ -13,11 +13,18 @@ use crate::definition::InvalidDefinition;
 type Vars = BTreeMap<String, Var>;
 
 /// Validates the vars of a request, whatever their names, and converts them to the stored format.
+///
+/// # Errors
+/// Names the first var whose type is unknown, or whose value does not fit its type.
 pub fn normalize(vars: &Map<String, Json>) -> Result<Map<String, Json>, InvalidDefinition> {
     Ok(to_json(&from_json(vars)?, false))
 }
 
 /// Gives plain values the types that the script has `declared`. Vars with a type stay as they are.
+///
+/// # Errors
+/// Names the first plain value that the script does not declare, or that does not fit the declared
+/// type.
 pub fn with_types(
     given: &Map<String, Json>,
     declared: &Vars,
@@ -59,6 +66,9 @@ fn with_type(kind: VarType, value: &Json) -> Result<Json, String> {
 }
 
 /// Parses the vars of a request, or stored ones.
+///
+/// # Errors
+/// Names the first var whose type is unknown, or whose value does not fit its type.
 pub fn from_json(vars: &Map<String, Json>) -> Result<Vars, InvalidDefinition> {
     let mut budget = MAX_REGEXES;
     vars.iter().map(|(name, var)| Ok((name.clone(), read_var(name, var, &mut budget)?))).collect()
@@ -132,18 +142,18 @@ fn integer(value: &Json) -> Option<i64> {
 }
 
 /// Converts vars for a response. A template's var without a default has the value `null`.
-pub fn to_json(vars: &Vars, of_template: bool) -> Map<String, Json> {
+pub fn to_json(vars: &Vars, is_template: bool) -> Map<String, Json> {
     let convert = |Var { kind, value, description }: &Var| {
-        let value = value.as_ref().map(|value| value_to_json(value, of_template));
+        let value = value.as_ref().map(|value| value_to_json(value, is_template));
         json!({"type": kind.word(), "value": value, "description": description})
     };
     vars.iter().map(|(name, var)| (name.clone(), convert(var))).collect()
 }
 
-fn value_to_json(value: &Value, of_template: bool) -> Json {
+fn value_to_json(value: &Value, is_template: bool) -> Json {
     let item = |item: &Value| {
         let kind = item.var_type().map_or("string", VarType::word);
-        json!({"type": kind, "value": value_to_json(item, of_template), "description": ""})
+        json!({"type": kind, "value": value_to_json(item, is_template), "description": ""})
     };
     match value {
         Value::Bool(b) => json!(b),
@@ -154,7 +164,7 @@ fn value_to_json(value: &Value, of_template: bool) -> Json {
         Value::Regex(pattern) => json!(&**pattern.source()),
         Value::Lambda(lambda) => json!(lambda.to_string()),
         Value::List(items) => items.iter().map(item).collect(),
-        Value::Star if of_template => json!({"typeOf": "star"}),
+        Value::Star if is_template => json!({"typeOf": "star"}),
         _ => Json::Null,
     }
 }

@@ -34,6 +34,9 @@ pub struct Guard {
 impl Guard {
     /// Blocks link-local addresses and a comma-separated list of ranges such as `10.0.0.0/8`. The
     /// word `private` stands for all private ranges.
+    ///
+    /// # Errors
+    /// If a range is not in CIDR notation.
     pub fn parse(text: &str) -> Result<Self, String> {
         let text = text.replace("private", PRIVATE);
         let ranges = text.split(',').map(str::trim).filter(|range| !range.is_empty());
@@ -65,10 +68,14 @@ impl Guard {
     }
 
     pub(crate) fn is_influxdb_port(&self, port: u16) -> bool {
-        self.influxdbs.iter().any(|(_, of_influxdb)| *of_influxdb == port)
+        self.influxdbs.iter().any(|(_, influxdb_port)| *influxdb_port == port)
     }
 
-    /// Fails if the URL's host and port are blocked.
+    /// Checks the host and port of a URL.
+    ///
+    /// # Errors
+    /// If the host and port are blocked, or the URL is invalid. A guard that blocks nothing accepts
+    /// any text.
     pub async fn check_url(&self, url: &str) -> Result<(), String> {
         if self.is_open() {
             return Ok(());
@@ -84,8 +91,11 @@ impl Guard {
         self.check_address(&format!("{host}:{port}")).await
     }
 
-    /// Fails if any address of `host:port` is blocked, because the connection could use any of
-    /// them.
+    /// Checks `host:port` before a connection is made.
+    ///
+    /// # Errors
+    /// If any of its addresses is blocked, because the connection could use any of them. A name
+    /// that does not resolve passes.
     pub async fn check_address(&self, address: &str) -> Result<(), String> {
         let port = address.rsplit_once(':').and_then(|(_, port)| port.parse().ok());
         let is_name = address.parse::<SocketAddr>().is_err();
@@ -104,7 +114,11 @@ impl Guard {
         }
     }
 
-    /// Resolves `host:port`. Fails if any of its addresses is blocked.
+    /// Resolves `host:port`.
+    ///
+    /// # Errors
+    /// [`io::ErrorKind::PermissionDenied`] if any of its addresses is blocked, or the resolver's
+    /// error.
     pub async fn look_up(&self, address: &str) -> io::Result<Vec<SocketAddr>> {
         let found: Vec<SocketAddr> = lookup_host(address).await?.collect();
         for to in &found {
@@ -123,7 +137,7 @@ impl Guard {
         if self.blocks_link_local && is_link_local(ip) {
             return Some("is link-local, which only addresses in kapacitor.conf may be");
         }
-        for (host, _) in self.influxdbs.iter().filter(|(_, of_influxdb)| *of_influxdb == port) {
+        for (host, _) in self.influxdbs.iter().filter(|(_, influxdb_port)| *influxdb_port == port) {
             let mut servers = lookup_host(format!("{host}:{port}")).await.into_iter().flatten();
             if servers.any(|server| is_same_host(server.ip().to_canonical(), ip)) {
                 return Some(IS_INFLUXDB);
@@ -133,6 +147,9 @@ impl Guard {
     }
 
     /// Connects to `host:port`.
+    ///
+    /// # Errors
+    /// Those of [`Self::look_up`], or the system's error if no address accepts the connection.
     pub async fn connect(&self, address: &str) -> io::Result<TcpStream> {
         TcpStream::connect(&*self.look_up(address).await?).await
     }

@@ -127,6 +127,9 @@ pub fn error_chain<'a>(
 
 /// Builds a client with a connection pool and an optional request timeout. The client does not
 /// follow redirects; [`send`] does.
+///
+/// # Errors
+/// Those of [`client_config`].
 pub fn http_client(
     tls: &Tls,
     user_agent: &str,
@@ -142,6 +145,9 @@ pub fn http_client(
 /// The builder behind [`http_client`], for URLs that users choose. It rejects host names that
 /// resolve to a place blocked by `guard`, which must come from [`Guard::for_url`]. URLs with an IP
 /// address bypass the resolver: check them with [`Guard::check_url`].
+///
+/// # Errors
+/// Those of [`client_config`].
 pub fn http_client_builder(
     tls: &Tls,
     user_agent: &str,
@@ -157,6 +163,10 @@ pub fn http_client_builder(
 }
 
 /// The TLS configuration, also for protocols other than HTTP.
+///
+/// # Errors
+/// If a certificate or the key in `tls` is missing or malformed, or the key does not match its
+/// certificate.
 pub fn client_config(tls: &Tls) -> Result<rustls::ClientConfig, TlsError> {
     let provider = Arc::new(rustls::crypto::ring::default_provider());
     let builder = rustls::ClientConfig::builder_with_provider(provider.clone())

@@ -43,7 +43,7 @@ impl Proxies {
 
     fn proxy_for(&self, url: &Url) -> Option<&Url> {
         let proxy = if url.scheme() == "https" { &self.https } else { &self.http };
-        proxy.as_ref().filter(|_| !self.is_direct(url))
+        if self.is_direct(url) { None } else { proxy.as_ref() }
     }
 
     fn is_direct(&self, url: &Url) -> bool {

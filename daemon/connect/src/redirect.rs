@@ -39,8 +39,11 @@ pub(crate) fn policy(guard: Guard) -> Policy {
 }
 
 /// Sends a request and follows redirects, but only within the same origin or to `https` on the same
-/// host, because headers and credentials are meant for one host. A POST that is redirected with 302
-/// or 303, typically to a login page, fails.
+/// host, because headers and credentials are meant for one host.
+///
+/// # Errors
+/// If the request fails, or a redirect is not allowed. That includes a POST that is redirected with
+/// 302 or 303, typically to a login page. An error status is a response, not an error.
 pub async fn send(client: &Client, mut request: Request) -> reqwest::Result<Response> {
     for _ in 0..REDIRECTS {
         let Some(mut again) = request.try_clone() else { break };

@@ -81,6 +81,9 @@ impl Body {
     }
 
     /// Parses the body. A large body may take seconds, so it is parsed on a blocking thread.
+    ///
+    /// # Panics
+    /// If `parse` panics.
     pub async fn parse<T: Send + 'static>(
         self,
         parse: impl FnOnce(&[u8]) -> T + Send + 'static,
@@ -94,7 +97,11 @@ impl Body {
     }
 }
 
-/// Reads a whole response. Fails if it would need more than `limit` bytes once parsed.
+/// Reads a whole response.
+///
+/// # Errors
+/// [`ReadError::TooLarge`] if the body would need more than `limit` bytes once parsed. The other
+/// variants mean that the connection failed or was too slow.
 pub async fn read(response: Response, limit: usize) -> Result<Body, ReadError> {
     JsonObjects::from(response).read_to_end(limit).await
 }
@@ -127,14 +134,21 @@ impl From<Response> for JsonObjects {
 }
 
 impl JsonObjects {
-    /// Returns the next object, or `None` at the end. Fails if the object would need more than
-    /// `limit` bytes once parsed. Invalid JSON is returned, too, and left to the parser.
+    /// Returns the next object, or `None` at the end. Invalid JSON is returned, too, and left to
+    /// the parser.
+    ///
+    /// # Errors
+    /// As [`Self::read_to_end`], with `limit` for this object alone.
     pub async fn next(&mut self, limit: usize) -> Result<Option<Body>, ReadError> {
         let object = self.read(limit, Some(Nesting::default())).await?;
         Ok(Some(object).filter(|object| !object.text.trim_ascii().is_empty()))
     }
 
-    /// Returns all that is left. Fails if it would need more than `limit` bytes once parsed.
+    /// Returns all that is left.
+    ///
+    /// # Errors
+    /// [`ReadError::TooLarge`] if the body would need more than `limit` bytes once parsed. The
+    /// other variants mean that the connection failed or was too slow.
     pub async fn read_to_end(mut self, limit: usize) -> Result<Body, ReadError> {
         self.read(limit, None).await
     }

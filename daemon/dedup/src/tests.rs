@@ -418,8 +418,12 @@ fn nothing_is_lost_that_a_living_member_holds() {
         let mut newest: BTreeMap<String, i64> = BTreeMap::new();
         for at in 1..=40 {
             let id = format!("e{}", random.random_range(0..3));
-            let up: Vec<usize> = world.up.members.iter().copied().collect();
-            let on: Vec<usize> = up.into_iter().filter(|_| random.random_bool(0.9)).collect();
+            let mut on: Vec<usize> = Vec::new();
+            for &member in &world.up.members {
+                if random.random_bool(0.9) {
+                    on.push(member);
+                }
+            }
             world.raise(&on, &id, at);
             if !on.is_empty() {
                 newest.insert(id, at);
@@ -439,8 +443,8 @@ fn nothing_is_lost_that_a_living_member_holds() {
         world.run(20 * DELAY);
         assert!(world.is_calm(), "seed {seed}: something still waits");
         for (id, at) in newest {
-            let of_id = || world.arrived.iter().filter(|(of, ..)| **of == *id);
-            assert!(of_id().any(|(_, time, _)| *time == at), "seed {seed}: {id}@{at} is lost");
+            let arrivals = || world.arrived.iter().filter(|(arrived_id, ..)| **arrived_id == *id);
+            assert!(arrivals().any(|(_, time, _)| *time == at), "seed {seed}: {id}@{at} is lost");
         }
     }
 }

@@ -481,10 +481,8 @@ impl Dedup {
     /// Sends the position and the worker of a queue to the other members among `to`.
     fn report(&mut self, id: QueueId, to: &[MemberId]) {
         for member in to.iter().filter(|member| **member != self.config.me) {
-            let worker = self
-                .queues
-                .get(&id)
-                .and_then(|queue| queue.worker.filter(|_| !queue.events.is_empty()));
+            let queue = self.queues.get(&id).filter(|queue| !queue.events.is_empty());
+            let worker = queue.and_then(|queue| queue.worker);
             let position = self.done.position(id);
             let progress = Progress { queue: id, position, worker, is_passed_on: false };
             self.outputs.push_back(Output::Send(*member, Message::Progress(progress)));

@@ -107,7 +107,7 @@ impl Column {
                 // first.
                 kept.drop_newest_while(|index, old_kind| {
                     let (time, bits) = cells[index];
-                    let old = from_bits(old_kind, bits).filter(|_| old_kind == kind);
+                    let old = if old_kind == kind { from_bits(old_kind, bits) } else { None };
                     old.is_some_and(|old| selector.prefers((value, point.time), (&old, time)))
                 });
             }
@@ -214,7 +214,7 @@ impl Column {
     /// has beaten. `None` unless all values are numbers of one type.
     pub(crate) fn best(&self) -> Option<usize> {
         let are_numbers = matches!(self.kind()?, ValueKind::Int | ValueKind::Float);
-        self.kept.as_ref()?.oldest().filter(|_| are_numbers)
+        if are_numbers { self.kept.as_ref()?.oldest() } else { None }
     }
 
     /// All fields of a point that has no [`Entry::value`], or that the reading selects.

@@ -81,8 +81,8 @@ impl fmt::Display for LogEntry {
 
 impl Effect {
     /// The state that this effect gives to an event in a topic, if any.
-    pub(crate) fn event_state(&self, in_topic: &str, of_id: &str) -> Option<alert::EventState> {
-        let is_wanted = |topic: &str, id: &str| topic == in_topic && id == of_id;
+    pub(crate) fn event_state(&self, in_topic: &str, event_id: &str) -> Option<alert::EventState> {
+        let is_wanted = |topic: &str, id: &str| topic == in_topic && id == event_id;
         match self {
             Self::Raise { topic, body } if is_wanted(topic, &body.id) => Some(body.state()),
             Self::Restore { topic, id, state } if is_wanted(topic, id) => {

@@ -486,7 +486,7 @@ pub(crate) trait RunningNode: Send {
         Vec::new()
     }
 
-    /// For `alert`: the ids of the alerts that are on but get no data, and since when.
+    /// For `alert`: the ids of the alerts that are firing but get no data, and since when.
     fn alerts_without_data(&self, _now: Time) -> Vec<(Str, Time)> {
         Vec::new()
     }

@@ -176,11 +176,17 @@ struct ScriptFacts {
 impl Plan {
     /// Parses and evaluates `script`, and validates every node. The caller must check that the
     /// script has the task type of `definition` ([`tick::ast::Program::task_type`]).
+    ///
+    /// # Errors
+    /// The first mistake in the syntax, the vars or the nodes of the script.
     pub fn build(script: &str, definition: Definition<'_>) -> Result<Self, PlanError> {
         Self::from_program(&tick::parse(script).map_err(PlanError)?, definition)
     }
 
     /// Like [`Plan::build`], for a script that is already parsed.
+    ///
+    /// # Errors
+    /// The first mistake in the vars or the nodes of the script.
     pub fn from_program(program: &Program, definition: Definition<'_>) -> Result<Self, PlanError> {
         let Definition { task_type, vars, template, functions, deadman } = definition;
         let inputs = Inputs { task_type, vars, allow_missing: template };
@@ -194,6 +200,9 @@ impl Plan {
 
     /// Puts `prefix` before all topics and categories. Call it before the plan is cloned or
     /// started.
+    ///
+    /// # Panics
+    /// If the plan has a clone.
     pub fn with_prefix(mut self, prefix: &str) -> Self {
         let nodes = Arc::get_mut(&mut self.nodes).expect("the plan is not shared yet");
         for alert in nodes.iter_mut().filter_map(PlannedNode::get_mut::<Alert>) {
@@ -217,6 +226,9 @@ impl Plan {
     }
 
     /// Sends all queries and writes to this InfluxDB. Call it before the plan is cloned or started.
+    ///
+    /// # Panics
+    /// If the plan has a clone.
     pub fn with_influxdb(mut self, name: &str) -> Self {
         for node in Arc::get_mut(&mut self.nodes).expect("the plan is not shared yet") {
             if let Some(query) = node.get_mut::<QueryDefinition>() {
@@ -322,7 +334,10 @@ impl Plan {
         let required = |node: &PlannedNode| {
             tags::condition_of(node).map_or(Some(TagFilter::default()), TagFilter::from_condition)
         };
-        let own = required(from).filter(|_| self.nodes[0].watchers.is_empty())?;
+        if !self.nodes[0].watchers.is_empty() {
+            return None;
+        }
+        let own = required(from)?;
         let is_counted = !from.watchers.is_empty() || !self.expiring_after(&from.name).is_empty();
         Some(match from.children[..] {
             [child] if !is_counted => {
@@ -395,7 +410,11 @@ impl Plan {
     }
 
     /// The queries that each `query` node would have made between two times, in order of node id.
-    /// For recordings. Fails with the same errors as [`crate::Task::start`].
+    /// For recordings.
+    ///
+    /// # Errors
+    /// If a `query` node could not start with `settings`. The text is that of
+    /// [`crate::Task::start`].
     pub fn past_queries(
         &self,
         settings: &Settings,
@@ -454,6 +473,9 @@ impl Plan {
 
     /// Finds the errors of [`crate::Task::start`] that no configuration can mend, except those in
     /// the options of outputs.
+    ///
+    /// # Errors
+    /// The first such error, at the position of its node.
     pub fn check_nodes(&self) -> Result<(), PlanError> {
         self.check_templates()?;
         let settings = &Settings::new(Str::default(), Vec::new());
@@ -469,6 +491,9 @@ impl Plan {
     }
 
     /// Checks the templates of its alerts.
+    ///
+    /// # Errors
+    /// The first template that has a syntax error or an unknown field, at the position of its node.
     pub fn check_templates(&self) -> Result<(), PlanError> {
         self.nodes.iter().try_for_each(|node| {
             let checked = node.get().map_or(Ok(()), Alert::check_templates);

@@ -105,6 +105,10 @@ impl Snapshot {
 
 impl SnapshotTimes {
     /// Reads the times of an encoded snapshot.
+    ///
+    /// # Errors
+    /// [`SnapshotError::Damaged`] if the checksum is wrong, and [`SnapshotError::Format`] if the
+    /// snapshot has another format.
     pub fn from_snapshot(bytes: &[u8]) -> Result<Self, SnapshotError> {
         open(bytes).map(|(times, _)| times)
     }

@@ -67,7 +67,10 @@ pub(crate) const MAX_AHEAD: Duration = Duration::from_secs(600);
 
 /// Opens the sources of `sideload` nodes.
 pub trait Sideloads: fmt::Debug + Send + Sync {
-    /// `source` is the script's `.source()`. An error makes the task fail to start.
+    /// `source` is the script's `.source()`.
+    ///
+    /// # Errors
+    /// If the source cannot be used. The task then fails to start.
     fn open(&self, source: &str) -> Result<Arc<dyn Sideload>, String>;
 }
 
@@ -255,7 +258,12 @@ pub struct Task {
 }
 
 impl Task {
-    /// Starts a plan. The error is shown to the user as it is.
+    /// Starts a plan.
+    ///
+    /// # Errors
+    /// If the plan does nothing, has two `httpOut` nodes with one name, joins nodes that do not
+    /// fit, or has a node that cannot start with `settings`. The error is shown to the user as it
+    /// is.
     pub fn start(plan: &Plan, settings: &Settings) -> Result<Self, String> {
         ensure(plan.nodes.len() > 1, "task does nothing")?;
         let mut seen = BTreeSet::new();
@@ -359,9 +367,10 @@ impl Task {
     /// Passes a recorded batch to a `query` node in a replay ([`Settings::replay`]). `query` is its
     /// index in [`Plan::past_queries`].
     pub fn handle_batch(&mut self, now: Time, query: usize, batch: &Batch, world: &dyn World) {
-        let Some(id) = self.sources().nth(query).filter(|_| self.finishing.is_none()) else {
+        if self.finishing.is_some() {
             return;
-        };
+        }
+        let Some(id) = self.sources().nth(query) else { return };
         self.throughput.count(now, batch.points.len() as u64);
         self.graph.begin_call(now);
         let (node, mut out) = self.graph.node(id, world);
@@ -566,7 +575,10 @@ fn start_stages(
     let count = roles.iter().flatten().flatten().count();
     let max_bytes = settings.budget.limit() / 8 / count.max(1);
     let start = |role: Option<Role>| {
-        let role = role.filter(|_| lateness.0 > 0)?;
+        if lateness.0 <= 0 {
+            return None;
+        }
+        let role = role?;
         let always_waits = role.combines && plan.own_lateness().is_some();
         Some(Stage::new(Policy {
             role,

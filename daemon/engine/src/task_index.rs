@@ -124,7 +124,9 @@ impl Index {
             matches.version = self.changes;
             let tasks = matches.tasks_mut(measurement.as_ref());
             tasks.remove(key, tag);
-            if let Some(measurement) = measurement.filter(|_| tasks.is_empty()) {
+            if tasks.is_empty()
+                && let Some(measurement) = measurement
+            {
                 matches.by_measurement.remove(&measurement);
             }
             if matches.any.is_empty() && matches.by_measurement.is_empty() {

@@ -73,7 +73,9 @@ struct Topics {
 impl World for Topics {
     fn topic_state(&self, topic: &str, id: &str) -> Option<alert::EventState> {
         let mut stored = self.raised[..self.stored].iter();
-        stored.rfind(|(of, body)| **of == *topic && *body.id == *id).map(|(_, body)| body.state())
+        stored
+            .rfind(|(raised_in, body)| **raised_in == *topic && *body.id == *id)
+            .map(|(_, body)| body.state())
     }
 
     fn has_write_since(&self, _: &[(Str, Str)], since: Time) -> bool {

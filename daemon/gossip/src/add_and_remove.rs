@@ -117,6 +117,10 @@ pub enum AddError {
 
 /// Decides the next step of adding the member that sent `hello`. Call it until it returns
 /// [`AddStep::Admit`] or [`AddStep::AlreadyMember`], dialling in between.
+///
+/// # Errors
+/// The [`AddError`] that says why the member cannot join. Only [`AddError::CannotDialBack`] depends
+/// on `dialled`, so all others come before the first dial.
 pub fn plan_add(
     roster: &Roster,
     own: MemberId,
@@ -232,6 +236,10 @@ pub enum RemoveError {
 
 /// Returns the tombstone that removes `id`, or `None` if it is already removed. `own` is the
 /// contacted member, which may be `id` itself.
+///
+/// # Errors
+/// [`RemoveError::UnknownId`] if the roster has no such member, and [`RemoveError::LastMember`] if
+/// no other member would be left.
 pub fn plan_remove(
     roster: &Roster,
     own: MemberId,

@@ -233,6 +233,10 @@ impl Gossip {
 
     /// Sends a small payload to all members. Delivery is likely but not guaranteed, so the caller
     /// must be able to repair a loss by push/pull.
+    ///
+    /// # Errors
+    /// [`BroadcastError::TooLong`] if the payload exceeds [`BROADCAST_LIMIT`], and
+    /// [`BroadcastError::Full`] if too many are waiting. Nothing is sent then.
     pub fn broadcast(&mut self, bytes: &[u8]) -> Result<(), BroadcastError> {
         if bytes.len() > BROADCAST_LIMIT {
             return Err(BroadcastError::TooLong);

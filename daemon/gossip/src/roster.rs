@@ -235,6 +235,9 @@ impl Roster {
     }
 
     /// Reads the output of [`Roster::to_bytes`]. Skips entries that exceed a limit.
+    ///
+    /// # Errors
+    /// If the bytes are damaged, or have a variant from a later release.
     pub fn from_bytes(bytes: &[u8]) -> Result<Self, DecodeError> {
         let mut roster = Self::new();
         roster.merge(decode::<Vec<(MemberId, Entry)>>(bytes)?);

@@ -90,6 +90,9 @@ impl Environment {
 }
 
 /// Finds, reads and validates the configuration.
+///
+/// # Errors
+/// If the file cannot be read, or with all mistakes in the file, the environment and the flags.
 pub fn load(flags: &Flags, environment: &Environment) -> Result<Config, ConfigErrors> {
     let draft = match find(flags, environment) {
         Some(path) => read_text(&path).map(|text| toml_file::read(&path, &text)),
@@ -111,6 +114,9 @@ pub fn load(flags: &Flags, environment: &Environment) -> Result<Config, ConfigEr
 }
 
 /// Like [`load`], but from a text, without environment and flags.
+///
+/// # Errors
+/// All mistakes in the text.
 pub fn parse(path: &Path, text: &str) -> Result<Config, ConfigErrors> {
     finish(toml_file::read(path, text), &Flags::default())
 }

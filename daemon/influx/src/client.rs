@@ -130,6 +130,14 @@ struct StatementResult<S> {
 }
 
 /// A client for one InfluxDB (cluster). Cheap to share behind an `Arc`.
+///
+/// # Errors
+/// Any request can fail in these ways:
+/// - With an [outage](Error::is_outage), once every URL has been tried.
+/// - [`Error::Refused`] if InfluxDB rejects the login, the statement or the points.
+/// - [`Error::Read`], [`Error::NotUtf8`] or [`Error::Malformed`] if the response is unusable.
+///
+/// [`Error::is_transient`] tells whether a retry may succeed.
 #[derive(Debug)]
 pub struct Client {
     http: reqwest::Client,
@@ -140,6 +148,10 @@ pub struct Client {
 
 impl Client {
     /// Does not connect yet.
+    ///
+    /// # Errors
+    /// [`Error::NoUrl`] if the settings have no URL, and [`Error::Tls`] if their certificates
+    /// cannot be used.
     pub fn new(settings: Settings) -> Result<Self, Error> {
         if settings.urls.is_empty() {
             return Err(Error::NoUrl);
@@ -152,6 +164,9 @@ impl Client {
     }
 
     /// Returns the version of the first server that responds.
+    ///
+    /// # Errors
+    /// Only the [errors of any request](Self#errors).
     pub async fn ping(&self) -> Result<Version, Error> {
         let ping = |url: &str| self.http.get(format!("{url}/ping")).timeout(PING_LIMIT);
         let response = self.send(ping).await?;
@@ -162,6 +177,10 @@ impl Client {
 
     /// Runs one or more statements and returns the series of all results, in order. `database` may
     /// be empty.
+    ///
+    /// # Errors
+    /// The [errors of any request](Self#errors). One statement that is refused fails the whole
+    /// call, although those before it have run.
     pub async fn query(&self, database: &str, statement: &str) -> Result<Vec<Series>, Error> {
         let mut query = vec![("q", statement)];
         if !database.is_empty() {
@@ -174,12 +193,18 @@ impl Client {
     }
 
     /// Runs a `SHOW` statement and returns its first column.
+    ///
+    /// # Errors
+    /// Only the [errors of any request](Self#errors).
     pub async fn names(&self, statement: &str) -> Result<BTreeSet<String>, Error> {
         let rows = self.query("", statement).await?.into_iter().flat_map(|series| series.values);
         Ok(rows.filter_map(|row| Some(row.first()?.as_str()?.to_owned())).collect())
     }
 
     /// Lists the databases that the login may read.
+    ///
+    /// # Errors
+    /// Only the [errors of any request](Self#errors).
     pub async fn databases(&self, version: Version) -> Result<BTreeSet<String>, Error> {
         let shown = self.names("SHOW DATABASES").await;
         let is_cut_off = matches!(shown, Err(Error::Read(_) | Error::Unreachable { .. }));
@@ -197,6 +222,10 @@ impl Client {
 
     /// Runs one read-only statement. Returns its series decoded as `S`, and their memory
     /// reservation. Times are nanoseconds since 1970.
+    ///
+    /// # Errors
+    /// The [errors of any request](Self#errors), with [`Error::Read`] if the result exceeds its
+    /// memory limit.
     pub async fn select<S>(&self, statement: &str) -> Result<(S, MemoryReservation), Error>
     where
         S: DeserializeOwned + Default + Send + 'static,
@@ -208,12 +237,20 @@ impl Client {
     }
 
     /// Like [`Self::select`], but reads a response of any size in chunks.
+    ///
+    /// # Errors
+    /// The [errors of any request](Self#errors), until the response begins. An error inside the
+    /// result comes from [`Parts`].
     pub async fn select_in_parts(&self, statement: &str) -> Result<Parts, Error> {
         let query = [("q", statement), ("epoch", "ns"), ("chunked", "true")];
         Ok(self.start_query(&query, PARTS_LIMIT).await?.into())
     }
 
     /// Sends a read-only statement, and returns the response unread. [`Parts`] reads it.
+    ///
+    /// # Errors
+    /// The [errors of any request](Self#errors), until the response begins. An error inside the
+    /// result comes from [`Parts`].
     pub async fn start_select(&self, statement: &str, chunked: bool) -> Result<Response, Error> {
         let mut query = vec![("q", statement), ("epoch", "ns")];
         if chunked {
@@ -231,6 +268,10 @@ impl Client {
     }
 
     /// Writes line protocol.
+    ///
+    /// # Errors
+    /// The [errors of any request](Self#errors). After
+    /// [`Refusal::PartialWrite`](crate::Refusal::PartialWrite), the valid points have been written.
     pub async fn write(&self, to: &Destination<'_>, lines: &[u8]) -> Result<(), Error> {
         let query = [
             ("consistency", to.consistency),
@@ -310,6 +351,10 @@ impl Parts {
     }
 
     /// Reads a response that is not chunked.
+    ///
+    /// # Errors
+    /// [`Error::Refused`] if the result is an error, [`Error::Read`] if the response is too large
+    /// or cut off, and [`Error::NotUtf8`] or [`Error::Malformed`] if it cannot be decoded.
     pub async fn whole<S>(self) -> Result<(S, MemoryReservation), Error>
     where
         S: DeserializeOwned + Default + Send + 'static,
@@ -321,6 +366,9 @@ impl Parts {
 
     /// Returns the next chunk of at most 10 000 rows, with its memory reservation, or `None` at the
     /// end. A series may span several chunks.
+    ///
+    /// # Errors
+    /// As [`Self::whole`], for this chunk.
     pub async fn next<S>(&mut self) -> Result<Option<(S, MemoryReservation)>, Error>
     where
         S: DeserializeOwned + Default + Send + 'static,

@@ -36,6 +36,9 @@ const CHUNK_LIMIT: Duration = Duration::from_secs(20);
 /// An InfluxDB, reached directly or through a member.
 pub trait Server {
     /// Sends a statement that only reads. Times in the response are nanoseconds since 1970.
+    ///
+    /// # Errors
+    /// If the server cannot be reached, or refuses the statement before its response begins.
     fn start(&self, statement: &str, chunked: bool) -> impl Future<Output = Result<Parts, Error>>;
 }
 
@@ -82,12 +85,19 @@ impl Extent<'_> {
 
 impl Measurements {
     /// Like [`Self::field_keys`], but within a time limit. A missing database has no fields.
+    ///
+    /// # Errors
+    /// If the query fails or takes too long. The text is only to be shown.
     pub async fn integer_fields(&self, client: &Client) -> Result<IntegerFields, String> {
         within(QUICK_LIMIT, self.field_keys(client)).await
     }
 
     /// Appends the points of a range, series by series, and oldest first within a series. Stops
     /// early once there are more than `limit`.
+    ///
+    /// # Errors
+    /// If a query fails, or a chunk takes too long. The points of earlier chunks stay in `points`,
+    /// and may be out of order.
     pub async fn read(
         &self,
         client: &Client,
@@ -125,6 +135,9 @@ impl Measurements {
     }
 
     /// The time of the newest point in a range.
+    ///
+    /// # Errors
+    /// If the query fails or takes too long. The text is only to be shown.
     pub async fn newest(
         &self,
         client: &Client,
@@ -134,6 +147,9 @@ impl Measurements {
     }
 
     /// The number of points in a range, as far as the most frequent field tells.
+    ///
+    /// # Errors
+    /// If the query fails or takes too long. The text is only to be shown.
     pub async fn count(&self, client: &Client, times: &Range<Time>) -> Result<u64, String> {
         let select = Select::new("count(*)", slice::from_ref(self), times);
         let found = within(QUICK_LIMIT, select.collect(client)).await?;
@@ -149,6 +165,9 @@ impl Measurements {
 
 /// The time of the newest point in a range, for each of the measurements that has one. InfluxDB 3
 /// needs them to be of one database and retention policy.
+///
+/// # Errors
+/// If the query fails or takes too long. The text is only to be shown.
 pub async fn newest_of_each(
     all: &[Measurements],
     client: &Client,
@@ -188,6 +207,10 @@ impl InTimeOrder {
     }
 
     /// Returns the points of the next chunk, which may be empty, or `None` at the end.
+    ///
+    /// # Errors
+    /// [`Error::TooDense`] if InfluxDB refuses even the shortest slice of the range, or the error
+    /// of the query.
     pub async fn next(&mut self, server: &impl Server) -> Result<Option<Vec<Arc<Point>>>, Error> {
         let Some((chunk, _memory)) = self.select.next(server).await? else { return Ok(None) };
         let mut points = Vec::new();

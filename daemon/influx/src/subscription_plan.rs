@@ -62,7 +62,7 @@ impl Subscription {
     /// The secret token, if there is exactly one destination.
     pub fn token(&self) -> Option<&str> {
         let [destination] = &self.destinations[..] else { return None };
-        destination.password().filter(|_| destination.username() == SUBSCRIBER)
+        if destination.username() == SUBSCRIBER { destination.password() } else { None }
     }
 }
 
@@ -227,6 +227,10 @@ fn same_path(present: &[Url], needed: &str) -> bool {
 }
 
 /// Reads all retention policies and all subscriptions from the server.
+///
+/// # Errors
+/// The error of the first statement that fails, except for a database that was dropped meanwhile.
+/// See also [`list`].
 pub async fn observe(client: &Client) -> Result<(BTreeSet<Source>, Vec<Subscription>), Error> {
     let mut sources = BTreeSet::new();
     for database in client.names("SHOW DATABASES").await? {
@@ -276,6 +280,10 @@ fn parse_writer_stats(series: &Series) -> Option<WriterStats> {
 }
 
 /// All subscriptions on the server, including those of other programs.
+///
+/// # Errors
+/// The error of the query. [`Error::needs_admin`] is true of it if the login may not list
+/// subscriptions.
 pub async fn list(client: &Client) -> Result<Vec<Subscription>, Error> {
     Ok(parse(&client.query("", "SHOW SUBSCRIPTIONS").await?))
 }

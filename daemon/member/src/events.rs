@@ -216,11 +216,11 @@ impl Events {
     pub(crate) fn timeout(&self) -> Option<Duration> {
         let window = Publisher::poll_timeout(&self.handlers);
         let window = window.map(|at| self.now.at(at).max(self.now.elapsed));
-        let report = self
-            .group_messages
-            .reporter()
-            .poll_timeout(self.now.wall)
-            .filter(|_| self.order.may_report());
+        let report = if self.order.may_report() {
+            self.group_messages.reporter().poll_timeout(self.now.wall)
+        } else {
+            None
+        };
         let report = report.map(|at| self.now.at(at).max(self.now.elapsed));
         let timeouts = [
             self.dedup.poll_timeout(),

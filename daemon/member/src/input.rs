@@ -209,7 +209,7 @@ impl std::fmt::Debug for OutOfReach {
 /// Alerts that end although no task has found them OK.
 #[derive(Clone, Debug)]
 pub struct Ending {
-    /// Topics and ids. Those that are not on are skipped.
+    /// Topics and ids. Those that are not firing are skipped.
     pub alerts: BTreeSet<(Str, Str)>,
     /// The inline handlers of their tasks, as in [`TaskStarted`].
     pub inline: BTreeMap<Str, Vec<HandlerSpec>>,

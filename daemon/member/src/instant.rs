@@ -34,6 +34,9 @@ impl Instant {
     }
 
     /// The next multiple of an interval. Tasks that poll at such moments wake their thread once.
+    ///
+    /// # Panics
+    /// If `interval` is zero.
     pub fn next_multiple(self, interval: Duration) -> Self {
         let into_interval = self.0.as_nanos() % interval.as_nanos();
         self + interval - Duration::from_nanos(into_interval as u64)

@@ -164,6 +164,9 @@ pub(crate) fn decode<T: DeserializeOwned>(what: &'static str, bytes: &[u8]) -> R
 }
 
 /// Decodes the digests in a peer's gossip push/pull.
+///
+/// # Errors
+/// [`Damaged`] if the bytes are not encoded digests.
 pub fn peer_digests(bytes: &[u8]) -> Result<Digests, Damaged> {
     decode("digests", bytes)
 }
@@ -180,6 +183,9 @@ impl Stored {
 
 /// Returns the rows that make a new member of a backup. The member keeps the definitions, but
 /// knows no other member, and is [unconfirmed](crate::Member::is_unconfirmed).
+///
+/// # Errors
+/// [`Damaged`] if the stored identity cannot be decoded.
 pub fn adopt_backup(
     backup: &Stored,
     member: MemberId,
@@ -197,24 +203,36 @@ pub fn adopt_backup(
     ])
 }
 
+/// # Errors
+/// [`Damaged`] if the stored identity cannot be decoded.
 pub fn stored_member(stored: &Stored) -> Result<Option<MemberId>, Damaged> {
     Ok(stored.identity()?.map(|row| row.member))
 }
 
+/// # Errors
+/// [`Damaged`] if the stored identity cannot be decoded.
 pub fn stored_cluster(stored: &Stored) -> Result<Option<ClusterId>, Damaged> {
     Ok(stored.identity()?.map(|row| row.cluster))
 }
 
+/// # Errors
+/// [`Damaged`] if the stored identity cannot be decoded.
 pub fn stored_key(stored: &Stored) -> Result<Option<Key>, Damaged> {
     Ok(stored.identity()?.map(|row| row.key))
 }
 
 /// The boot generation of the previous start. Pass its `BootGeneration::next` to the member.
+///
+/// # Errors
+/// [`Damaged`] if the stored identity cannot be decoded.
 pub fn stored_boot(stored: &Stored) -> Result<Option<BootGeneration>, Damaged> {
     Ok(stored.identity()?.map(|row| row.boot))
 }
 
 /// All specs, including tombstones.
+///
+/// # Errors
+/// An item is [`Damaged`] if its row cannot be decoded. The other rows still follow.
 pub fn stored_specs(
     stored: &Stored,
 ) -> impl Iterator<Item = Result<(SpecKey, SpecState), Damaged>> {

@@ -6,7 +6,7 @@
 //! shown as a [`Conflict`] until the key is written again. Merging is commutative, associative and
 //! idempotent (see the property tests).
 //!
-//! A deletion leaves a tombstone, which is kept for at least [`TOMBSTONE_AGE`] and until all
+//! A deletion leaves a tombstone, which is kept for at least `TOMBSTONE_AGE` and until all
 //! members have it. Members drop it at different times, so an expired tombstone is left out of the
 //! digest. Otherwise syncs would bring it back.
 
@@ -253,10 +253,12 @@ impl Specs {
         }
         let lost = [(ours.lost, lost), (Some(loser.stamp), &loser.value)]
             .into_iter()
-            .find_map(|(stamp, value)| value.clone().filter(|_| stamp == joined.lost));
+            .filter(|(stamp, _)| *stamp == joined.lost)
+            .find_map(|(_, value)| value.clone());
         let is_new = (joined.stamp, joined.lost) != (ours.stamp, ours.lost);
         self.put(key.clone(), joined, lost);
-        Ok(Merged { changed: true, replaced, conflict: self.conflict(key).filter(|_| is_new) })
+        let conflict = if is_new { self.conflict(key) } else { None };
+        Ok(Merged { changed: true, replaced, conflict })
     }
 
     /// Restores a saved state at startup.

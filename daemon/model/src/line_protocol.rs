@@ -174,6 +174,9 @@ pub fn is_whole(text: &[u8]) -> bool {
 /// `\r\n`; blank lines and lines that start with `#` are skipped; a quoted string may contain line
 /// breaks. If a field is repeated, the last value wins. Names and series are shared through
 /// `interner`, which is bounded and may serve any number of bodies.
+///
+/// # Errors
+/// The invalid lines, if there are any. The valid ones are then dropped; [`select`] returns both.
 pub fn parse(
     body: &[u8],
     default_time: Time,

@@ -1,7 +1,10 @@
 //! Validates the names of tasks, handlers and other definitions.
 
 /// Checks a name that becomes part of a URL: it may contain letters, digits and the characters in
-/// `signs`. The error matches Kapacitor's.
+/// `signs`.
+///
+/// # Errors
+/// If the name is empty, `.` or `..`, or has any other character. The text matches Kapacitor's.
 pub fn check_name(what: &str, name: &str, signs: &str) -> Result<(), String> {
     if matches!(name, "." | "..") {
         return Err(format!("{what} must not be {name:?}: URLs treat it as a relative path"));

@@ -118,7 +118,10 @@ pub fn format_float(value: f64) -> String {
     }
 }
 
-/// Parses a decimal integer, with the errors of Go's `ParseInt`.
+/// Parses a decimal integer.
+///
+/// # Errors
+/// If the text is not an integer, or is out of range. The text is that of Go's `ParseInt`.
 pub fn parse_int(text: &str) -> Result<i64, String> {
     text.parse().map_err(|error: ParseIntError| {
         let overflows =

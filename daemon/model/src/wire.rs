@@ -54,6 +54,9 @@ pub fn encode<T: Serialize>(value: &T) -> Vec<u8> {
 }
 
 /// Like [`encode`], with `prefix` in front.
+///
+/// # Panics
+/// As [`encode`].
 pub fn encode_after<T: Serialize>(prefix: &[u8], value: &T) -> Vec<u8> {
     let mut writer = Writer::after(prefix);
     value.serialize(&mut writer).expect("wire types have no maps, and skip no fields");
@@ -61,11 +64,18 @@ pub fn encode_after<T: Serialize>(prefix: &[u8], value: &T) -> Vec<u8> {
 }
 
 /// Decodes a value that fills all of `bytes`.
+///
+/// # Errors
+/// [`DecodeError::UnknownVariant`] if a later release wrote the value. Otherwise the bytes are
+/// damaged, or would take too much memory for their length.
 pub fn decode<'de, T: Deserialize<'de>>(bytes: &'de [u8]) -> Result<T, DecodeError> {
     decode_within(FACTOR, bytes)
 }
 
 /// Like [`decode`], with a different factor, for types whose valid values need more memory.
+///
+/// # Errors
+/// As [`decode`].
 pub fn decode_within<'de, T: Deserialize<'de>>(
     factor: usize,
     bytes: &'de [u8],

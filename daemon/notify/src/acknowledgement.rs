@@ -1,4 +1,4 @@
-//! Acknowledgements: someone has taken an alert, so it needs no reminder and no escalation.
+//! Acknowledgements: someone is handling an alert, so it needs no reminder and no escalation.
 
 use std::collections::BTreeMap;
 
@@ -8,8 +8,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::silence::time;
 
-/// Someone has taken an alert. This applies to the alert's id in all topics, until the alert ends
-/// or gets worse.
+/// Someone has acknowledged an alert. This applies to the alert's id in all topics, until the alert
+/// ends or gets worse.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Acknowledgement {
     pub alert: Str,
@@ -29,14 +29,14 @@ pub struct Acknowledgement {
 
 impl Acknowledgement {
     /// Acknowledges an id in its current state, without an author. Returns `None` if no topic has
-    /// it as on.
+    /// it as firing.
     pub fn for_alert(topics: &Topics, alert: &Str, now: Time) -> Option<Self> {
         let states = topics.names().filter_map(|topic| topics.level_of(topic, alert));
-        let on: Vec<(Level, Time)> = states.filter(|(level, _)| *level != Level::Ok).collect();
+        let firing: Vec<(Level, Time)> = states.filter(|(level, _)| *level != Level::Ok).collect();
         Some(Self {
             alert: alert.clone(),
-            level: on.iter().map(|(level, _)| *level).max()?,
-            event_time: on.iter().map(|(_, time)| *time).max()?,
+            level: firing.iter().map(|(level, _)| *level).max()?,
+            event_time: firing.iter().map(|(_, time)| *time).max()?,
             at: now,
             author: Str::default(),
             comment: Str::default(),

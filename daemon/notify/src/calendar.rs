@@ -49,6 +49,9 @@ pub struct InvalidPeriod {
 impl Calendar {
     /// Each text is `[DAYS] [HH:MM-HH:MM] ZONE`. Hours that end before they begin run past
     /// midnight.
+    ///
+    /// # Errors
+    /// The first text that is malformed, or is beyond the limit of periods.
     pub fn parse(texts: &[impl AsRef<str>]) -> Result<Self, InvalidPeriod> {
         let parse = |(index, text): (usize, &str)| {
             let too_many = || format!("is beyond the limit of {MAX_PERIODS} periods");

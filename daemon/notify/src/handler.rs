@@ -56,6 +56,10 @@ pub enum HandlerError {
 
 impl Handler {
     /// Validates kind and options and compiles the match. [`HandlerSpec::validate`] checks the ids.
+    ///
+    /// # Errors
+    /// If the kind, the options, the match or `notify` is invalid, or they do not fit each other.
+    /// [`HandlerError::Cycle`] if the handler would publish to its own topic.
     pub fn compile(spec: Arc<HandlerSpec>) -> Result<Self, HandlerError> {
         let action = Action::parse(&spec.kind, &spec.options)?;
         if action.is_internal() && spec.has_secrets() {
@@ -153,8 +157,8 @@ impl Handler {
             _ if !drops_ends || self.policy.is_some() => None,
             "aggregate" => None,
             "publish" => Some(
-                "its match seems to drop recoveries, so alerts stay on for ever in the topics that it publishes to: \
-                 move the test of the level to the handlers of those topics",
+                "its match seems to drop recoveries, so alerts keep firing for ever in the topics \
+                 that it publishes to: move the test of the level to the handlers of those topics",
             ),
             _ => Some(
                 "its match seems to drop recoveries, so the receiver never learns that an alert has ended: \
@@ -221,7 +225,7 @@ mod tests {
             (slack, r#""match": "level() >= WARNING", "notify": {}"#, "fine"),
             (slack, r#""match": "level() != INFO""#, "fine"),
             (slack, r#""match": "\"team\" == \"db\"""#, "compares two tags"),
-            (publish, r#""match": "level() == CRITICAL""#, "stay on for ever"),
+            (publish, r#""match": "level() == CRITICAL""#, "keep firing for ever"),
             (slack, r#""match": ["team=db", "level=CRITICAL"]"#, "add `notify: {}`"),
             (slack, r#""match": ["team=db", "level=CRITICAL"], "notify": {}"#, "fine"),
             (slack, r#""match": ["team=db", "level!=INFO"]"#, "fine"),

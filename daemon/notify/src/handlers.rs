@@ -66,7 +66,10 @@ impl Handlers {
         handlers.into_iter().flatten().filter(|(_, handler)| !handler.action().is_internal())
     }
 
-    /// Adds or replaces a handler. If it does not compile, the old one is still removed.
+    /// Adds or replaces a handler.
+    ///
+    /// # Errors
+    /// Those of [`Handler::compile`]. The old handler is removed all the same.
     pub fn put(
         &mut self,
         name: &HandlerName,

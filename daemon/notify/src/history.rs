@@ -421,7 +421,7 @@ mod tests {
 
     #[test]
     fn records_of_an_alert_are_merged_and_the_last_word_on_each_delivery_stays() {
-        for (of_one, of_another, expect) in [
+        for (first_deliveries, second_deliveries, expect) in [
             // Raised on two members, sent by one of them.
             (
                 vec![("a", Waiting, 1), ("a", Sent, 2)],
@@ -443,13 +443,13 @@ mod tests {
             let each = |all: &[(&'static str, DeliveryState, i64)]| -> Vec<AlertRecord> {
                 all.iter().map(|delivery| record(1, &[*delivery])).collect()
             };
-            let one = each(&of_one);
-            let another = each(&of_another);
+            let one = each(&first_deliveries);
+            let another = each(&second_deliveries);
             for all in [[&*one, &another].concat(), [&*another, &one].concat()] {
                 assert_eq!(
                     found(&query(), &all),
                     [(1, expect.clone())],
-                    "{of_one:?} {of_another:?}"
+                    "{first_deliveries:?} {second_deliveries:?}"
                 );
             }
         }

@@ -5,7 +5,7 @@
 //! topic has stored it. It then passes these stages in order, and each of them names the reason for
 //! what it does (in parentheses):
 //!
-//! 1. [`route`] decides which handlers of the topic match ([`Verdict`]).
+//! 1. [`route()`] decides which handlers of the topic match ([`Verdict`]).
 //! 2. [`Publisher`] decides which other topics get the event, or a summary ([`Unpublished`]).
 //! 3. For a handler without `notify`, [`release`] decides whether a [`Silence`] holds the event
 //!    back, and what is sent when that ends ([`ReleaseReason`]).

@@ -33,7 +33,7 @@ pub struct Policy {
     pub wait: Duration,
     /// The least time between two messages of a group, unless its level rises.
     pub interval: Duration,
-    /// The time after which an alert that is on and not acknowledged is reported again.
+    /// The time after which an alert that is firing and not acknowledged is reported again.
     pub repeat: Option<Duration>,
     /// The time after which the reported alerts are sent again, even if something holds back
     /// reminders. See [`receiver::HandlerKind::refresh`].
@@ -54,6 +54,11 @@ pub struct Policy {
 pub struct InvalidPolicy(pub(crate) String);
 
 impl Policy {
+    /// The keys that a `notify` block may have.
+    pub fn option_names() -> [&'static str; OPTIONS.len()] {
+        OPTIONS.map(|(name, _)| name)
+    }
+
     /// The policy of a handler, if it has one.
     pub(crate) fn for_handler(
         block: Option<&Map<String, Value>>,
@@ -97,7 +102,7 @@ impl Policy {
 }
 
 fn check_names(block: &Map<String, Value>) -> Result<(), InvalidPolicy> {
-    let names = OPTIONS.map(|(name, _)| name);
+    let names = Policy::option_names();
     let Some(unknown) = block.keys().find(|key| !names.contains(&key.as_str())) else {
         return Ok(());
     };

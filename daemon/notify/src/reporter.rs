@@ -22,7 +22,7 @@ use rustc_hash::FxHashMap;
 pub use candidate::{SavedAlert, WaitReason};
 pub use message::Message;
 
-use self::candidate::{Candidate, Situation, taken};
+use self::candidate::{Candidate, Situation, left_to_other};
 use self::deleted::Deleted;
 use self::group::Group;
 use crate::{Acknowledgements, Handler, Handlers, Policy, Silences};
@@ -78,7 +78,7 @@ pub struct Facts<'a> {
 #[derive(Clone, Debug, PartialEq)]
 pub enum ReporterOutput {
     /// A message is due. Get it from [`Reporter::compose`] before each attempt, and pass its report
-    /// to [`Reporter::merge`] when the receiver has taken it.
+    /// to [`Reporter::merge`] when the receiver has accepted it.
     Due { key: GroupKey, handler: HandlerName, group: Str },
     /// Save this, for [`Reporter::restore`].
     Save(SavedAlert),
@@ -87,7 +87,7 @@ pub enum ReporterOutput {
 }
 
 impl Reporter {
-    /// Follows a change of a topic's handlers. If this returns true, observe all alerts that are on
+    /// Follows a change of a topic's handlers. If this returns true, observe all firing alerts
     /// in the topic again.
     pub fn set_handlers(&mut self, now: Time, handlers: &Handlers, topic: &Str) -> bool {
         self.deleted.retain(|name, _| handlers.get(name).is_none());
@@ -146,9 +146,9 @@ impl Reporter {
 
     /// True if it is up to this handler to report an alert in this state.
     pub fn is_for(&self, facts: &Facts<'_>, name: &HandlerName, event: &Event) -> bool {
-        let is_taken =
-            self.policy(name).and_then(|policy| taken(facts, policy, event, &[])).is_some();
-        self.matches(name, event) && (!is_taken || self.has_reported(name, event))
+        let is_left_to_other =
+            self.policy(name).and_then(|policy| left_to_other(facts, policy, event, &[])).is_some();
+        self.matches(name, event) && (!is_left_to_other || self.has_reported(name, event))
     }
 
     /// A receiver has refused an alert, or its handler has given up. So fallbacks no longer leave
@@ -295,7 +295,7 @@ impl Reporter {
         id: &Str,
     ) -> Option<WaitReason> {
         let reason = self.group_of(name, id)?.wait_reason(facts, self.policy(name)?, id);
-        reason.filter(|reason| !matches!(reason, WaitReason::Taken(..)))
+        reason.filter(|reason| !matches!(reason, WaitReason::LeftToOther(..)))
     }
 
     /// True if this is the event that brought its alert to the level that the handler has to
@@ -306,8 +306,8 @@ impl Reporter {
         candidate.is_some_and(|candidate| candidate.cause.body.position == event.body.position)
     }
 
-    /// True if the handler has last reported an alert as on. The alert must be on, or have just
-    /// been observed to end.
+    /// True if the handler has last reported an alert as firing. The alert must be firing, or have
+    /// just been observed to end.
     pub fn has_reported(&self, name: &HandlerName, event: &Event) -> bool {
         let Some(policy) = self.policy(name) else { return false };
         let (group, _) = group_for(name, policy, event);
@@ -354,7 +354,7 @@ impl Reporter {
         self.digest
     }
 
-    /// True if a handler's `match` takes the alert. An alert that the handler has reported, or is
+    /// True if a handler's `match` selects the alert. An alert that the handler has reported, or is
     /// about to, also stays with it when it gets worse: its end there would look like a recovery.
     fn matches(&self, name: &HandlerName, event: &Event) -> bool {
         let Some(Tracked { handler, .. }) = self.tracked(name) else { return false };
@@ -390,8 +390,8 @@ impl Reporter {
         let Some(Tracked { handler, group_of }) = self.tracked(&group.handler) else { return };
         let gone = group.gone().filter(|alert| !group_of.contains_key(&alert.id));
         let states = gone.filter_map(|alert| (facts.state)(&group.handler.topic, &alert.id));
-        let on = states.filter(|state| state.body.level != Level::Ok);
-        let worsened: Vec<_> = on.filter(|state| self.matches(&group.handler, state)).collect();
+        let firing = states.filter(|state| state.body.level != Level::Ok);
+        let worsened: Vec<_> = firing.filter(|state| self.matches(&group.handler, state)).collect();
         let handler = Arc::clone(handler);
         for state in worsened {
             self.keep(facts, &handler, &state);
@@ -408,8 +408,8 @@ impl Reporter {
             self.groups.get_mut(&key).and_then(|group| group.candidates.get_mut(&event.body.id));
         if let Some(known) = known
             && known.is_repeated_by(event)
-            && taken(facts, policy, &known.event, &known.failed)
-                == taken(facts, policy, event, &known.failed)
+            && left_to_other(facts, policy, &known.event, &known.failed)
+                == left_to_other(facts, policy, event, &known.failed)
         {
             known.event = Arc::clone(event);
             return;

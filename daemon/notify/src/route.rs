@@ -42,8 +42,8 @@ pub fn route(handlers: &Handlers, event: &Event) -> Vec<Route> {
     loaded.chain(carried_by(event)).map(judge).collect()
 }
 
-/// True if the alert is on, and no handler of its topic matches it. A topic may lack handlers if
-/// its alerts have inline ones, or are the member's own problems.
+/// True if the alert is firing, and no handler of its topic matches it. A topic may lack handlers
+/// if its alerts have inline ones, or are the member's own problems.
 pub fn is_unrouted(handlers: &Handlers, event: &Event) -> bool {
     let mut all = handlers.for_topic(&event.topic).peekable();
     let Body { level, source, data, .. } = &*event.body;

@@ -92,6 +92,9 @@ impl Selector {
     pub const PARAMETERS: [&str; 6] = ["match", "topic", "task", "alert", "tag", "level"];
 
     /// Reads the [`Self::PARAMETERS`], and skips all others.
+    ///
+    /// # Errors
+    /// If a parameter is empty or repeated, or a level or matcher is malformed.
     pub fn parse<'a>(
         parameters: impl IntoIterator<Item = (&'a str, &'a str)>,
     ) -> Result<Self, InvalidSelector> {
@@ -135,6 +138,10 @@ impl Selector {
     }
 
     /// Checks a selector for a change. Changing all alerts must be requested explicitly.
+    ///
+    /// # Errors
+    /// [`InvalidSelector::Missing`] if the selector is empty, and [`InvalidSelector::TooLong`] if a
+    /// pattern exceeds the limit.
     pub fn validate(&self) -> Result<(), InvalidSelector> {
         if self.is_empty() {
             return Err(InvalidSelector::Missing);
@@ -166,14 +173,17 @@ impl Selector {
     /// Like [`Self::matches_all`], at a site whose alerts are all in these topics.
     pub fn matches_all_in<'a>(&self, topics: impl IntoIterator<Item = &'a str>) -> bool {
         let mut steps = MAX_STEPS;
-        let (of_topic, others): (Vec<_>, Vec<_>) =
+        let (topic_matchers, others): (Vec<_>, Vec<_>) =
             self.matchers.iter().partition(|matcher| *matcher.field() == Field::Topic);
         let is_selected = |topic: &str| {
             fits(&self.topic, topic, &mut steps)
-                && of_topic.iter().all(|matcher| matcher.test(topic, &mut steps) == Some(true))
+                && topic_matchers
+                    .iter()
+                    .all(|matcher| matcher.test(topic, &mut steps) == Some(true))
         };
         let mut topics = topics.into_iter().peekable();
-        let has_all_topics = (is_wild(&self.topic) && of_topic.iter().all(|topic| topic.is_wide()))
+        let has_all_topics = (is_wild(&self.topic)
+            && topic_matchers.iter().all(|topic| topic.is_wide()))
             || (topics.peek().is_some() && topics.all(is_selected));
 
         has_all_topics

@@ -57,6 +57,9 @@ pub enum InvalidSilence {
 }
 
 impl Silence {
+    /// # Errors
+    /// If the selector or a period is invalid, only recoveries are selected, a text is too long, or
+    /// the silence does not end after it begins.
     pub fn validate(&self) -> Result<(), InvalidSilence> {
         self.selector.validate()?;
         let levels = [Level::Info, Level::Warning, Level::Critical];

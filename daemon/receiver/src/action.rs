@@ -12,6 +12,9 @@ pub struct Action {
 }
 
 impl Action {
+    /// # Errors
+    /// [`KindError::Unknown`] for an unknown kind, [`KindError::Options`] if the options do not
+    /// have its names and types, and [`KindError::Value`] if it rejects a value.
     pub fn parse(kind: &str, options: &Map<String, Value>) -> Result<Self, KindError> {
         let found = KINDS.iter().copied().find(|known| known.name == kind);
         let kind = found.ok_or_else(|| KindError::Unknown(kind.to_owned()))?;

@@ -152,6 +152,9 @@ pub(crate) fn check_template(name: &str, text: &str) -> Result<(), String> {
 }
 
 /// Parses and validates the template of a message of a handler with `notify`.
+///
+/// # Errors
+/// If the template has a syntax error, or uses a field that a group of alerts lacks.
 pub fn parse_message(text: &str) -> Result<Template, String> {
     let template = Template::parse("message", text, Mode::Text)?;
     let group = Arc::new(AlertGroup {
@@ -168,6 +171,9 @@ pub fn parse_message(text: &str) -> Result<Template, String> {
 }
 
 /// Renders a template from [`parse_message`].
+///
+/// # Errors
+/// If the template fails on this event.
 pub fn render(template: &Template, event: &Arc<Event>) -> Result<String, String> {
     template.render(&HandlerData(Arc::clone(event)))
 }

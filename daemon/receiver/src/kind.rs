@@ -5,7 +5,7 @@
 //!    its section of `kapacitor.conf`. `render` is a pure function.
 //! 2. Add the module and its static to the lists below.
 //! 3. Document it in `docs/handlers.md` and `docs/receivers.md`, and run `make generated`.
-//! 4. For a new protocol, add a [`HandlerRequest`](crate::HandlerRequest) and send it in
+//! 4. For a new protocol, add a [`HandlerRequest`] and send it in
 //!    `daemon/runtime/src/output/deliver`.
 
 #![expect(clippy::unnecessary_wraps, reason = "all kinds share the type of `Work::Send`")]
@@ -75,6 +75,16 @@ pub static KINDS: &[&HandlerKind] = &[
     &zenoss::ZENOSS,
 ];
 
+/// Names that scripts, `kapacitor.conf` or other tools use for a kind, each with its name here.
+const OTHER_NAMES: [(&str, &str); 6] = [
+    ("email", "smtp"),
+    ("mail", "smtp"),
+    ("http", "post"),
+    ("httppost", "post"),
+    ("webhook", "post"),
+    ("msteams", "teams"),
+];
+
 /// The sections of `kapacitor.conf` that belong to handlers.
 pub fn sections() -> impl Iterator<Item = &'static ConfigSection> + Clone {
     KINDS.iter().filter_map(|kind| kind.section.as_ref())
@@ -99,7 +109,7 @@ pub struct HandlerKind {
     /// The options of its service test, with the original's names. The test is named after the
     /// section.
     pub(crate) test: &'static [Sample],
-    /// For a receiver that forgets alerts: how often the alerts that are on are sent again. Such a
+    /// For a receiver that forgets alerts: how often firing alerts are sent again. Such a
     /// handler always has `notify`.
     pub refresh: Option<Duration>,
     pub work: Work,
@@ -163,12 +173,21 @@ impl Script {
 /// An invalid kind, or invalid options.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum KindError {
-    #[error("unsupported action kind {0:?}")]
+    #[error("unsupported action kind {0:?}{hint}", hint = suggest_kind(.0))]
     Unknown(String),
     /// An unknown option, or one of the wrong type.
     #[error("failed to decode options into *{kind}.HandlerConfig: {text}")]
-    Options { kind: &'static str, text: String },
+    Options { kind: &'static str, option: String, text: String },
     /// An option with the right type but an invalid value.
     #[error("{0}")]
     Value(String),
+}
+
+/// Returns `: did you mean smtp?`, or nothing if no kind has a similar name.
+fn suggest_kind(unknown: &str) -> String {
+    let names = KINDS.iter().map(|kind| kind.name).chain(OTHER_NAMES.map(|(other, _)| other));
+    let Some(near) = model::nearest(unknown, names) else { return String::new() };
+    let renamed = OTHER_NAMES.into_iter().find(|(other, _)| *other == near);
+    let kind = renamed.map_or(near, |(_, kind)| kind);
+    format!(": did you mean {kind}?")
 }

@@ -175,7 +175,7 @@ pub(crate) fn escape_markdown(text: &str) -> String {
 /// title.
 fn describe(alert: &GroupedAlert, group: &AlertGroup) -> String {
     let first = &group.alerts[0];
-    let in_title = first.text_from.filter(|_| !group.has_own_message).map(utc);
+    let in_title = if group.has_own_message { None } else { first.text_from.map(utc) };
     let text_from = alert.text_from.filter(|time| Some(utc(*time)) != in_title);
     let alert = GroupedAlert { text_from, ..alert.clone() };
     let level = alert.trouble();
@@ -286,9 +286,10 @@ impl<'a> Page<'a> {
     }
 
     fn actions(&self, body: &Body, group: &AlertGroup) -> Vec<Link> {
-        let is_on = body.level != Level::Ok;
-        let open = (if is_on { "Open or acknowledge" } else { "Open" }, self.message(body, group));
-        let silence = ("Silence", if is_on { self.silence(body, group) } else { None });
+        let is_firing = body.level != Level::Ok;
+        let open =
+            (if is_firing { "Open or acknowledge" } else { "Open" }, self.message(body, group));
+        let silence = ("Silence", if is_firing { self.silence(body, group) } else { None });
         let annotated = body.data.annotations.links().map(|(title, url)| (title, Some(url)));
         let all =
             [open].into_iter().chain(annotated).chain([silence]).filter(|(_, url)| url.is_some());

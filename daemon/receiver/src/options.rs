@@ -25,15 +25,11 @@ impl Options {
         kind: &'static HandlerKind,
         given: &Map<String, Value>,
     ) -> Result<Self, KindError> {
-        let refuse = |text| KindError::Options { kind: kind.name, text };
         let mut options = Map::new();
         for (name, value) in given {
+            let refuse = |text| KindError::Options { kind: kind.name, option: name.clone(), text };
             let known = kind.options.iter().find(|known| known.name.eq_ignore_ascii_case(name));
-            let parameter = known.ok_or_else(|| {
-                let mut known: Vec<&str> = kind.options.iter().map(|known| known.name).collect();
-                known.dedup();
-                refuse(format!("unknown option {name:?} (known: {})", known.join(", ")))
-            })?;
+            let parameter = known.ok_or_else(|| refuse(describe_unknown(kind, name)))?;
             if !value.is_null() {
                 let value = parameter.read(value).map_err(refuse)?;
                 parameter.check_templates(&value).map_err(KindError::Value)?;
@@ -105,6 +101,16 @@ impl Options {
 
     pub fn map(&self, name: &str) -> impl Iterator<Item = (&String, &Value)> {
         self.get(name).and_then(Value::as_object).into_iter().flatten()
+    }
+}
+
+/// Suggests the closest option of the kind, or else lists all of them.
+fn describe_unknown(kind: &HandlerKind, name: &str) -> String {
+    let mut known: Vec<&str> = kind.options.iter().map(|known| known.name).collect();
+    known.dedup();
+    match model::nearest(name, known.iter().copied()) {
+        Some(near) => format!("unknown option {name:?}: did you mean {near}?"),
+        None => format!("unknown option {name:?} (known: {})", known.join(", ")),
     }
 }
 

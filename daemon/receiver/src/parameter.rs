@@ -135,7 +135,9 @@ impl Parameter {
                 None => Err(format!("{:?} must be one of {}", self.name, words.join(", "))),
             };
         }
-        if let Some(duration) = written_duration(value).filter(|_| self.form == Form::Duration) {
+        if self.form == Form::Duration
+            && let Some(duration) = written_duration(value)
+        {
             return Ok(duration.0.into());
         }
         let fits = match self.form {
@@ -154,7 +156,10 @@ impl Parameter {
         if !fits {
             let name = self.name;
             let expected = self.form.expected();
-            let got = shape(value);
+            let got = match self.form.wrong_element(value) {
+                Some(element) => format!("an element of type {}", shape(element)),
+                None => shape(value).to_owned(),
+            };
             return Err(format!("{name:?} expected type {expected}, got {got}"));
         }
         Ok(whole_number(value).map_or_else(|| value.clone(), Value::from))
@@ -181,6 +186,18 @@ impl Form {
             Self::Records(members) => return format!("list of {{{}}}", members.join(", ")),
         };
         text.to_owned()
+    }
+
+    /// The first element of the wrong type, if `value` is the right kind of collection.
+    fn wrong_element(self, value: &Value) -> Option<&Value> {
+        match self {
+            Self::Texts | Self::Templates => {
+                value.as_array()?.iter().find(|item| !item.is_string())
+            }
+            Self::TextMap => value.as_object()?.values().find(|member| !member.is_string()),
+            Self::Records(_) => value.as_array()?.iter().find(|item| !item.is_object()),
+            _ => None,
+        }
     }
 }
 

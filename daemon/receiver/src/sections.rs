@@ -37,6 +37,10 @@ impl Sections {
     }
 
     /// The element that a handler with these options uses.
+    ///
+    /// # Errors
+    /// If the options name an unknown element, no element is the default, or the element is not
+    /// enabled.
     pub fn element(&self, kind: &HandlerKind, options: &Options) -> Result<&Options, String> {
         let Some(section) = &kind.section else { return Ok(Options::none()) };
         if kind.replaces_section.is_some_and(|option| !options.text(option).is_empty()) {
@@ -114,7 +118,9 @@ fn default_of(elements: &[Options]) -> Option<&Options> {
     let on = |element: &&Options| is_on(element) && element.get(DEFAULT).is_some();
     let named = elements.iter().filter(on).find(|element| element.flag(DEFAULT));
     let mut all = elements.iter().filter(on);
-    named.or_else(|| all.next().filter(|_| all.next().is_none()))
+    let first = all.next();
+    let only = if all.next().is_none() { first } else { None };
+    named.or(only)
 }
 
 /// Validates one element, by itself and against the others of its list.

@@ -156,7 +156,12 @@ fn options_are_strict() {
         (
             "log",
             json!({"path": "/x", "mod": 1}),
-            "failed to decode options into *log.HandlerConfig: unknown option \"mod\" (known: path, mode)",
+            "failed to decode options into *log.HandlerConfig: unknown option \"mod\": did you mean mode?",
+        ),
+        (
+            "log",
+            json!({"path": "/x", "colour": 1}),
+            "failed to decode options into *log.HandlerConfig: unknown option \"colour\" (known: path, mode)",
         ),
         (
             "log",
@@ -203,9 +208,16 @@ fn options_are_strict() {
         (
             "post",
             json!({"url": "http://x", "headers": {"a": 1}}),
-            "failed to decode options into *post.HandlerConfig: \"headers\" expected type map of strings, got object",
+            "failed to decode options into *post.HandlerConfig: \"headers\" expected type map of strings, got an element of type number",
         ),
         ("pigeon", json!({}), "unsupported action kind \"pigeon\""),
+        ("email", json!({}), "unsupported action kind \"email\": did you mean smtp?"),
+        ("webhooks", json!({}), "unsupported action kind \"webhooks\": did you mean post?"),
+        (
+            "pagerDuty2",
+            json!({}),
+            "unsupported action kind \"pagerDuty2\": did you mean pagerduty2?",
+        ),
         ("tcp", json!({}), "tcp address must not be empty"),
         ("tcp", json!({"address": "nope"}), "tcp address must have the form HOST:PORT"),
         ("tcp", json!({"address": "host:port"}), "tcp address must have the form HOST:PORT"),
@@ -214,6 +226,11 @@ fn options_are_strict() {
             "exec",
             json!({"prog": "x", "args": "y"}),
             "failed to decode options into *exec.HandlerConfig: \"args\" expected type list of strings, got string",
+        ),
+        (
+            "exec",
+            json!({"prog": "x", "args": ["y", 1]}),
+            "failed to decode options into *exec.HandlerConfig: \"args\" expected type list of strings, got an element of type number",
         ),
         ("publish", json!({"topics": [""]}), "publish topic must not be empty"),
         ("publish", json!({}), "publish needs at least one topic"),

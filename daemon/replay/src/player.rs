@@ -31,7 +31,10 @@ pub struct Player {
 }
 
 impl Player {
-    /// Starts a task at `now`. The error is shown to the user as it is.
+    /// Starts a task at `now`.
+    ///
+    /// # Errors
+    /// Those of [`Task::start`], which are shown to the user as they are.
     pub fn start(plan: &Plan, settings: &Settings, now: Time) -> Result<Self, String> {
         let mut index = Index::default();
         index.insert(KEY, &settings.dbrps, &plan.measurements());

@@ -52,6 +52,9 @@ pub enum Receiver {
 
 impl Receivers {
     /// `specs` holds both topic handlers and inline handlers (see [`engine::Task::handlers`]).
+    ///
+    /// # Errors
+    /// The error of the first spec that does not compile.
     pub fn new(specs: impl IntoIterator<Item = HandlerSpec>) -> Result<Self, HandlerError> {
         let mut handlers = Handlers::default();
         let mut reporter = Reporter::default();
@@ -132,7 +135,8 @@ impl Receivers {
         }
     }
 
-    /// Acknowledges an alert. Returns false if no topic has it as on. Call [`Self::advance`] first.
+    /// Acknowledges an alert. Returns false if no topic has it as firing. Call [`Self::advance`]
+    /// first.
     pub fn acknowledge(&mut self, now: Time, id: &Str) -> bool {
         let Some(acknowledgement) = Acknowledgement::for_alert(&self.topics, id, now) else {
             return false;
@@ -285,7 +289,10 @@ impl Receiver {
         is_kind && target.is_none_or(|target| targets.contains(&target))
     }
 
-    /// Checks that a text names a known kind of receiver. The error suggests a correction.
+    /// Checks that a text names a known kind of receiver.
+    ///
+    /// # Errors
+    /// If the kind is unknown, or sends nothing. The error suggests a correction.
     pub fn check_name(text: &str) -> Result<(), String> {
         let (kind, _) = split(text);
         let sends = KINDS.iter().filter(|kind| matches!(kind.work, Work::Send(_)));

@@ -84,6 +84,9 @@ impl Simulation {
     }
 
     /// Advances the time to `to`, or until a query needs a result.
+    ///
+    /// # Errors
+    /// If the script feeds too many points back to itself with `kapacitorLoopback`.
     pub fn pass(&mut self, to: Time) -> Result<(), String> {
         while self.host.open.is_empty() {
             let due = self.player.task().poll_timeout().filter(|due| *due <= to);
@@ -97,6 +100,9 @@ impl Simulation {
     }
 
     /// Advances to the time at which a point arrives, then feeds it to the script.
+    ///
+    /// # Errors
+    /// As [`Self::pass`].
     pub fn point(&mut self, arrival: Time, point: &Arc<Point>) -> Result<(), String> {
         self.pass(arrival)?;
         if !self.player.wants(point) {
@@ -126,15 +132,19 @@ impl Simulation {
     }
 
     /// Advances to a time, and acknowledges an alert.
+    ///
+    /// # Errors
+    /// If no such alert is firing at that time, or as [`Self::pass`]. The time has advanced all the
+    /// same.
     pub fn acknowledge(&mut self, at: Time, id: &str) -> Result<(), String> {
         self.pass(at)?;
         let due = self.host.receivers.advance(at);
         self.host.record_deliveries(due);
         let at_offset = at.since(self.host.start);
-        let is_on = self.host.receivers.acknowledge(at, &id.into());
-        if !is_on {
+        let is_firing = self.host.receivers.acknowledge(at, &id.into());
+        if !is_firing {
             return Err(format!(
-                "cannot acknowledge {id} at {at_offset}: no such alert is on then"
+                "cannot acknowledge {id} at {at_offset}: no such alert is firing then"
             ));
         }
         Ok(())
@@ -158,6 +168,8 @@ impl Simulation {
         self.host.open.pop_front()
     }
 
+    /// # Errors
+    /// As [`Self::pass`].
     pub fn answer(&mut self, token: Token, answer: Answer) -> Result<(), String> {
         self.player.answer(token, answer, &mut self.host);
         self.loop_back()

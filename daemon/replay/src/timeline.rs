@@ -63,7 +63,7 @@ pub struct Track {
     pub levels: Vec<Level>,
     /// How often the alert has left OK.
     pub fired: u64,
-    pub time_on: Duration,
+    pub time_firing: Duration,
     /// The current level, which is recorded up to this time.
     current: (Level, Time),
 }
@@ -139,7 +139,10 @@ impl Timeline {
             }
         }
         let value_for = |plot: &Plot| {
-            let value = fields.get(&plot.field).filter(|_| plot.node == node)?.as_float()?;
+            if plot.node != node {
+                return None;
+            }
+            let value = fields.get(&plot.field)?.as_float()?;
             Some(value as f32).filter(|value| value.is_finite())
         };
         let numeric = self.candidates.extract_if(.., |plot| value_for(plot).is_some());
@@ -179,7 +182,7 @@ impl Timeline {
         }
     }
 
-    /// Extends the alerts that are still on to the end of the range.
+    /// Extends the alerts that are still firing to the end of the range.
     pub(crate) fn finish(mut self) -> Self {
         let (_, end) = self.range;
         for track in self.tracks.values_mut() {
@@ -207,7 +210,7 @@ impl Curve {
 impl Track {
     fn new(tags: Tags) -> Self {
         let levels = vec![Level::Ok; SLOTS];
-        Self { tags, levels, fired: 0, time_on: Duration(0), current: (Level::Ok, Time(0)) }
+        Self { tags, levels, fired: 0, time_firing: Duration(0), current: (Level::Ok, Time(0)) }
     }
 
     fn change(&mut self, range: (Time, Time), at: Time, level: Level) {
@@ -217,7 +220,7 @@ impl Track {
         if before == Level::Ok {
             self.fired += u64::from(level != Level::Ok);
         } else {
-            self.time_on.0 += at.since(since).0;
+            self.time_firing.0 += at.since(since).0;
             for highest in &mut self.levels[slot_of(range, since)..=slot_of(range, at)] {
                 *highest = before.max(*highest);
             }

@@ -121,11 +121,11 @@ impl CatchUp {
         gaps: &mut Vec<Gap>,
     ) -> Option<Self> {
         // The history comes first. It ends where the gap begins, so that old and new nodes go
-        // through the gap together.
+        // through the gap together. Its length is the *lookback*: how far back the nodes without
+        // state need points. If the second task cannot start, the history is left out.
         let present = state.missed.map_or(state.began, |missed| missed.clock);
         let lookback = state.task.limited_lookback(spec.usual_history());
-        if spec.catch_up.0 > 0
-            && lookback.0 > 0
+        if lookback.0 > 0
             && let Ok(past) = spec.start()
         {
             // A measurement that lags has its history earlier. One read covers all measurements,
@@ -149,7 +149,8 @@ impl CatchUp {
         let mut missed = state.missed?;
 
         // The part of the gap that is too old to read is skipped. It is reported only if the task
-        // was down, and not if it was running meanwhile.
+        // was down. If it was running meanwhile, it has had the points that came live, and the
+        // report would overstate the loss.
         let earliest = now.minus(spec.catch_up);
         if missed.since < earliest {
             if missed.origin != SnapshotOrigin::Peer {
@@ -162,7 +163,7 @@ impl CatchUp {
         }
 
         // A series that lags lacks points with times from before the gap. A host whose clock is
-        // ahead has written points with times after the present.
+        // ahead, by its *skew*, has written points with times after the present.
         let oldest = earliest.minus(READ_OVERLAP);
         let usual_from = missed.from.max(oldest);
         let lagging = state.task.seen.lagging_from(missed.since);
@@ -280,7 +281,8 @@ impl CatchUp {
             // The history ends at the last point that the nodes with state have had, so that all
             // nodes go on from the same point.
             let is_wanted = match &self.stage {
-                // A live point is left to the inbox, which gives it to all nodes.
+                // A live point is left to the inbox, which gives it to all nodes. If no node has
+                // had a series, as in a new task, all its points belong to the history.
                 Stage::History { had, .. } => {
                     !is_live && had.last(series).is_none_or(|last| point.time <= last)
                 }

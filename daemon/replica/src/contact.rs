@@ -13,7 +13,7 @@ use model::MemberId;
 use rpc::{Call, CompareRequest, LogPage, LogPosition};
 
 use crate::Instant;
-use crate::timing::{CALM, COMPARE_INTERVAL, GRACE, HELD_UP, MAX_WAIT, NO_ANSWER, RETENTION};
+use crate::timing::{ARRIVAL_TIME, CALM, COMPARE_INTERVAL, GRACE, MAX_WAIT, NO_ANSWER, RETENTION};
 
 /// This many late ticks mean that the member is short of CPU, and was not just paused.
 const SLOW_TICKS: u32 = 3;
@@ -103,7 +103,7 @@ pub struct Contact {
     /// The start of the latest comparison that succeeded. While there is nothing to compare, the
     /// last tick.
     compared: Instant,
-    /// A comparison that begins before this time clears only the inputs that came before its start,
+    /// A comparison that begins before this time covers only the inputs that came before its start,
     /// and not those of the following [`GRACE`].
     strict_until: Instant,
     cut_off: Option<CutOff>,
@@ -158,7 +158,8 @@ impl Contact {
         };
         // A long stall that has only just ended is joined with this one, because tasks have had no
         // time to deal with it.
-        let continues = |last: &Stall| last.length() >= NO_ANSWER && ran < last.times.end + HELD_UP;
+        let continues =
+            |last: &Stall| last.length() >= NO_ANSWER && ran < last.times.end + ARRIVAL_TIME;
         let start = self.stall.take().filter(continues).map_or(ran, |last| last.times.start);
         self.stall =
             Some(Stall { times: start..now, is_witnessed: false, is_overload: self.is_slow() });
@@ -221,9 +222,13 @@ impl Contact {
 
     /// The value of [`member::Input::Slow`]. Tell the member when it changes.
     pub fn slowness(&self) -> Slowness {
-        let is_comparing = self.last_tick < Some(self.writing_until);
         let mut slowness = Slowness::default();
-        for (id, peer) in self.peers.iter().filter(|_| is_comparing) {
+        let is_comparing = self.last_tick < Some(self.writing_until);
+        if !is_comparing {
+            return slowness;
+        }
+
+        for (id, peer) in &self.peers {
             if self.is_slow() && peer.is_up && peer.failed.is_none() {
                 slowness.heard_late.insert(*id);
             }
@@ -238,7 +243,10 @@ impl Contact {
     /// this page and in the previous one, so a slow response does not distort it.
     pub(crate) fn made(&self, now: Instant, id: MemberId, page: &LogPage) -> Instant {
         let is_same_process = self.read(id).is_some_and(|read| read.log == page.last.log);
-        let last = self.peers.get(&id).and_then(|peer| peer.made).filter(|_| is_same_process);
+        if !is_same_process {
+            return now;
+        }
+        let last = self.peers.get(&id).and_then(|peer| peer.made);
         last.map_or(now, |(made, uptime)| now.min(made + page.uptime - uptime))
     }
 
@@ -378,7 +386,7 @@ impl Contact {
         let is_refused = self.is_cut_off() && self.refused > Some(began);
         if self.reconnected > Some(began) || is_refused {
             Clearance::Abort
-        } else if self.is_cut_off() && self.cleared_until() <= ready {
+        } else if self.is_cut_off() && self.may_run_until() <= ready {
             Clearance::Wait
         } else {
             Clearance::Send
@@ -396,16 +404,20 @@ impl Contact {
     }
 
     /// Tasks may handle the points and timeouts from before this time.
-    pub(crate) fn cleared_until(&self) -> Instant {
+    pub(crate) fn may_run_until(&self) -> Instant {
         if !self.has_peers() {
             return Instant::NEVER;
         }
-        // The network may return at any moment, so only what came before the last failed
-        // comparisons is clear.
-        let tried = self.peers.values().map(|peer| peer.failed).min().flatten();
         let is_strict = self.compared <= self.strict_until;
         let valid_until = if is_strict { self.compared } else { self.compared + GRACE };
-        valid_until.max(tried.filter(|_| self.is_cut_off()).unwrap_or_default())
+        if !self.is_cut_off() {
+            return valid_until;
+        }
+
+        // The network may return at any moment, so tasks handle only what came before the last
+        // failed comparisons.
+        let tried = self.peers.values().map(|peer| peer.failed).min().flatten();
+        valid_until.max(tried.unwrap_or_default())
     }
 }
 

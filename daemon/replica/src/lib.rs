@@ -6,6 +6,8 @@
 //! Invariant: a task that may have missed points computes nothing until it has copied the state of
 //! a member that has not, or has found that there is none.
 //!
+//! Such a task is *behind*. Its *repair* is that copy, or a read of the points from InfluxDB.
+//!
 //! Start with [`Replica`]. The [`WriteLog`] of its member tells it if it has missed points.
 #![deny(clippy::disallowed_methods, clippy::disallowed_types)]
 

@@ -25,7 +25,7 @@ use crate::inbox::{Inbox, Points};
 use crate::lag::{Cause, Lag};
 use crate::state::{State, TaskSpec};
 use crate::state_search::{Ask, Response, Search};
-use crate::timing::{HELD_UP, NO_ANSWER};
+use crate::timing::ARRIVAL_TIME;
 use crate::write_log::{PollProgress, Trust};
 use crate::{Instant, WriteLog};
 
@@ -68,7 +68,7 @@ pub enum Output {
 ///
 /// After any input, and at [`Replica::poll_timeout`]: call [`Replica::check`], then
 /// [`Replica::step`] until it returns false, and carry out all of [`Replica::poll_output`] after
-/// each. Also do so whenever [`WriteLog::is_in_doubt`], and once after that. Unless the task is
+/// each. Also do so whenever [`WriteLog::needs_checks`], and once after that. Unless the task is
 /// running, its points, timeouts and responses wait.
 pub struct Replica {
     spec: Arc<TaskSpec>,
@@ -78,9 +78,10 @@ pub struct Replica {
     /// The responses to requests of nodes, each with the time of its arrival.
     answers: VecDeque<(Instant, Token, Answer)>,
     /// Writes that were missed before this time need no repair, or cannot get one.
-    settled: Instant,
-    /// Only points, timeouts and responses from before this time may be handled.
-    cleared_until: Instant,
+    repaired_until: Instant,
+    /// Only points, timeouts and responses from before this time may be handled. Later ones wait,
+    /// because a write that belongs before them may still come.
+    may_run_until: Instant,
     trust: Trust,
     /// Set while a database of the task is polled.
     polls: Option<PollProgress>,
@@ -91,8 +92,9 @@ pub struct Replica {
     outage_until: Option<Instant>,
     /// The task's own time. It has handled the writes and timers until then, and none after.
     clock: Now,
-    /// A stall that `clock` has yet to pass, and for which no member knows when the writes came.
-    blind: Option<Stall>,
+    /// A stall that `clock` has yet to pass, and during which no other member ran. So nobody knows
+    /// when its writes came.
+    unwitnessed_stall: Option<Stall>,
     /// When the task went on without a copy at its start.
     loaded: Option<Instant>,
     /// True if the task has run while its member was cut off, and has not compared its writes
@@ -122,7 +124,7 @@ impl Replica {
         // A process that has just started has missed the writes that are still under way to the
         // others.
         let search = Search::new(
-            Instant::from(now).max(Instant::START + HELD_UP),
+            Instant::from(now).max(Instant::START + ARRIVAL_TIME),
             log.last_shared(&spec.settings.dbrps),
         );
         let phase = Phase::Starting { search: search.into(), has_inherited: false };
@@ -144,13 +146,13 @@ impl Replica {
             phase,
             inbox: Inbox::default(),
             answers: VecDeque::new(),
-            settled: Instant::from(now),
-            cleared_until: Instant::START,
+            repaired_until: Instant::from(now),
+            may_run_until: Instant::START,
             trust: Trust::FULL,
             polls: None,
             probe_requested: Instant::START,
             outage_until: None,
-            blind: None,
+            unwitnessed_stall: None,
             clock: now,
             loaded: None,
             is_unconfirmed: false,
@@ -182,18 +184,14 @@ impl Replica {
         matches!(self.phase, Phase::Behind { .. })
     }
 
-    /// True while the task handles no live points, because it is starting, behind or catching up.
-    pub fn is_quiet(&self) -> bool {
-        !self.has_state() || self.is_behind() || self.is_catching_up()
+    /// A task is *live* while it handles the points that arrive. It is not live while it is
+    /// starting, behind or catching up.
+    pub fn is_live(&self) -> bool {
+        matches!(self.phase, Phase::Running | Phase::Stopping(_))
     }
 
     pub fn is_catching_up(&self) -> bool {
         matches!(self.phase, Phase::CatchingUp(_))
-    }
-
-    /// True if the task is quiet, or has waited unusually long for a write or a comparison.
-    pub fn is_held(&self, now: Instant) -> bool {
-        self.is_quiet() || self.cleared_until + NO_ANSWER <= now
     }
 
     /// The age of the oldest write that waits for the task.
@@ -201,7 +199,7 @@ impl Replica {
         now.since(self.inbox.first_time().unwrap_or(now))
     }
 
-    /// True if [`Replica::step`] has work to do, now or when the task is no longer held.
+    /// True if [`Replica::step`] has work to do, now or once the task may go on.
     pub fn has_input(&self) -> bool {
         let is_busy = match &self.phase {
             Phase::CatchingUp(phase) => phase.stage.as_ref().is_none_or(CatchUp::is_busy),
@@ -220,17 +218,19 @@ impl Replica {
         }
     }
 
+    /// How far the task is with its start. It is *warm* once its nodes have all the history that
+    /// they need, such as full windows.
     pub fn progress(&self) -> TaskProgress {
         let is_warm = self.has_state() && !self.state.task.is_warming_up();
         // A task that catches up raises events that no other member has, so it comes first in their
         // delivery order.
-        let is_taking_over = self.is_quiet() && !self.is_catching_up();
+        let is_taking_over = !self.is_live() && !self.is_catching_up();
         TaskProgress { is_warm, is_taking_over, ..TaskProgress::READY }
     }
 
     /// Returns `None` while it has no state, or still lacks its history.
     pub fn snapshot(&self, now: Time) -> Option<Snapshot> {
-        let is_current = self.inbox.is_empty() && !self.is_quiet() && self.polls.is_none();
+        let is_current = self.inbox.is_empty() && self.is_live() && self.polls.is_none();
         let taken = if is_current { now } else { self.clock.wall.min(now) };
         self.has_state().then(|| self.state.snapshot(taken)).flatten()
     }
@@ -284,7 +284,7 @@ impl Replica {
             &response,
             own,
             &answering,
-            self.spec.patience,
+            self.spec.peer_timeout,
             self.lag.copy_after,
         );
         if goes_on {
@@ -346,8 +346,8 @@ impl Replica {
             _ => None,
         };
         let effect = || {
-            let of_stage = stage.and_then(|stage| stage.task(&mut self.state).poll_effect());
-            of_stage.or_else(|| self.state.task.poll_effect())
+            let stage_effect = stage.and_then(|stage| stage.task(&mut self.state).poll_effect());
+            stage_effect.or_else(|| self.state.task.poll_effect())
         };
         let output = self.outputs.pop_front();
         if output.is_some() && self.outputs.is_empty() {

@@ -30,7 +30,7 @@ pub struct TaskSpec {
     pub key: u64,
     pub member: MemberId,
     /// How long the task waits for a member that does not answer: `[alert] delay-per-member`.
-    pub patience: Duration,
+    pub peer_timeout: Duration,
     /// `[task] catch-up`, or zero if InfluxDB does not have the input of the task.
     pub catch_up: model::Duration,
     /// The measurements whose points keep arriving late, each with the age of its newest point.
@@ -51,7 +51,7 @@ impl TaskSpec {
             settings,
             key: 0,
             member,
-            patience: Duration::ZERO,
+            peer_timeout: Duration::ZERO,
             catch_up: model::Duration(0),
             lags: BTreeMap::new(),
             reads_results: false,
@@ -60,6 +60,9 @@ impl TaskSpec {
     }
 
     /// Starts the task without state.
+    ///
+    /// # Errors
+    /// Those of [`Task::start`].
     pub fn start(&self) -> Result<Task, String> {
         Task::start(&self.plan, &self.settings)
     }
@@ -126,6 +129,9 @@ impl State {
     }
 
     /// Continues a task that has just started from its snapshot on the disk.
+    ///
+    /// # Errors
+    /// Those of [`Task::restore`]: the snapshot is unreadable, or belongs to another script.
     pub fn restore(
         task: Task,
         spec: &TaskSpec,
@@ -194,6 +200,9 @@ impl State {
     /// Returns `None` if the snapshot on the disk, which was `taken` at that time, is better. Then
     /// the other member has just started without that history: it is a stand-in, or it had been
     /// down for longer.
+    ///
+    /// # Errors
+    /// Those of [`Task::restore`]: the snapshot is unreadable, or belongs to another script.
     pub fn adopt(
         task: Task,
         copy: &TaskState,

@@ -35,10 +35,10 @@ pub enum Response {
     Absent(MemberId),
     /// The member runs the task, but did not answer.
     Failed(MemberId),
-    /// The task is starting or behind there, too.
-    Quiet(Standing),
-    /// The task is running there, but its state was not wanted, or lacks writes that are still
-    /// under way.
+    /// The task is starting, behind or delayed there. Its [`Standing`] ranks it against this one.
+    NotReady(Standing),
+    /// The task is catching up there. Or it is running, but its state was not wanted, or lacks
+    /// writes that are still under way.
     Running,
     /// The state of a member whose task is running.
     Copied(Box<State>),
@@ -87,7 +87,7 @@ impl Search {
         self.waiting_since.map_or(Instant::NEVER, |since| since + MAX_WAIT)
     }
 
-    /// Makes the copy include a write that was held up, and arrives before the first ask.
+    /// Makes the copy include a write that was delayed, and arrives before the first ask.
     pub(crate) fn note_write(&mut self, write: Logged) {
         if write.is_shared() && self.next.is_some() && write.arrived < self.asked_at {
             self.needs.number = self.needs.number.max(write.number);
@@ -106,16 +106,15 @@ impl Search {
         self.has_hope = true;
     }
 
-    /// Returns false if the search is over, and the task should go on with what it has. It waits
-    /// for `patience` for members that are not `answering` comparisons, and takes no copy before
-    /// `copy_after`.
+    /// Returns false if the search is over, with or without a copy. It waits for `peer_timeout` for
+    /// members that are not `answering` comparisons, and takes no copy before `copy_after`.
     pub(crate) fn handle_response(
         &mut self,
         now: Instant,
         response: &Response,
         own: Standing,
         answering: &[MemberId],
-        patience: Duration,
+        peer_timeout: Duration,
         copy_after: Instant,
     ) -> bool {
         // The arms that yield a member go on with this round. The others end the round or the
@@ -123,22 +122,23 @@ impl Search {
         let member = match *response {
             Response::Absent(member) => member,
             // The lower standing is the better one, so that member will copy from this one.
-            Response::Quiet(theirs) if own < theirs => theirs.member,
+            Response::NotReady(theirs) if own < theirs => theirs.member,
             // That member is better. It will go on or get a copy, and then has a state to offer.
-            Response::Quiet(theirs) => {
+            Response::NotReady(theirs) => {
                 self.has_hope = true;
                 self.failing_since = None;
                 theirs.member
             }
             // The member answers comparisons again, so the call probably began during an outage.
+            // It was unreachable and not busy, so it is asked again without a back-off.
             Response::Failed(member) if answering.contains(&member) => {
                 self.back_off = Duration::ZERO;
                 self.has_hope = true;
                 self.failing_since = None;
                 member
             }
-            // The member may have the best state, so it is asked again until it has been silent for
-            // `[alert] delay-per-member`.
+            // The member may have the best state, so it is asked again, until no member that may be
+            // better has answered for `peer_timeout`.
             Response::Failed(member) => {
                 self.has_hope = true;
                 self.failing_since.get_or_insert(self.asked_at);
@@ -152,20 +152,19 @@ impl Search {
                 *self = Self::new(copy_after.min(now + GRACE), self.needs);
                 return true;
             }
-            // The member will have a state shortly, when it has caught up or has handled the writes
-            // that this one has seen.
+            // The member will have a state when it has caught up, or has handled the writes that
+            // this one has seen. The search waits for that until its deadline.
             Response::Running => {
                 self.failing_since = None;
-                return self.next_round(now, patience);
+                return self.next_round(now, peer_timeout);
             }
-            // This says nothing about the other members, so it is no reason to go on without a
-            // copy.
-            Response::Unknown => return self.next_round(now, patience),
+            // This says nothing about the other members, so the search goes on until its deadline.
+            Response::Unknown => return self.next_round(now, peer_timeout),
             Response::Nobody => {
                 // A member can answer comparisons before gossip has it up, and has then not been
                 // asked. If there is no such member, and none that may be better, the task goes on.
                 let is_any_left = answering.iter().any(|member| !self.asked.contains(member));
-                return (self.has_hope || is_any_left) && self.next_round(now, patience);
+                return (self.has_hope || is_any_left) && self.next_round(now, peer_timeout);
             }
             Response::Copied(_) => return false,
         };
@@ -175,7 +174,7 @@ impl Search {
         true
     }
 
-    fn next_round(&mut self, now: Instant, patience: Duration) -> bool {
+    fn next_round(&mut self, now: Instant, peer_timeout: Duration) -> bool {
         let are_busy = !self.back_off.is_zero() && self.failing_since.is_none();
         self.back_off = (2 * self.back_off).clamp(MIN_ROUND_BACK_OFF, COMPARE_INTERVAL);
         let waited = now.since(*self.waiting_since.get_or_insert(now));
@@ -186,7 +185,7 @@ impl Search {
 
         self.has_hope = false;
         self.asked.clear();
-        waited < MAX_WAIT && self.failing_since.is_none_or(|since| now < since + patience)
+        waited < MAX_WAIT && self.failing_since.is_none_or(|since| now < since + peer_timeout)
     }
 }
 

@@ -100,7 +100,7 @@ fn spec(n: usize) -> Arc<TaskSpec> {
         ..Settings::new("t".into(), vec![dbrp()])
     };
     let plan = Plan::build(SCRIPT, definition).expect("valid");
-    Arc::new(TaskSpec { key: 1, patience: 10 * SECOND, ..TaskSpec::new(plan, settings, id(n)) })
+    Arc::new(TaskSpec { key: 1, peer_timeout: 10 * SECOND, ..TaskSpec::new(plan, settings, id(n)) })
 }
 
 fn at(instant: Instant) -> Now {
@@ -247,7 +247,7 @@ impl Cluster {
         let served = replica.serve(now, id(n), request, log.last(), log);
         match served.map_or_else(|reply| reply, |offer| offer.encode(Vec::new(), Vec::new())) {
             StateReply::Absent => Response::Absent(id(other)),
-            StateReply::Quiet(standing) => Response::Quiet(standing),
+            StateReply::NotReady(standing) => Response::NotReady(standing),
             StateReply::Running => Response::Running,
             StateReply::State(copy) => {
                 self.hosts[n].log.merge(self.now, id(other), &copy.page, |_| false);

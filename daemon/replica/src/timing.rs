@@ -20,8 +20,8 @@ pub(crate) const CALM: Duration = Duration::from_secs(10);
 pub const MAX_WAIT: Duration = Duration::from_secs(30);
 /// Writes are remembered for this long. Members go on comparing for as long after their last one.
 pub const RETENTION: Duration = Duration::from_mins(1);
-/// After a stall or an absence, the writes that were held up arrive within this time.
-pub(crate) const HELD_UP: Duration = Duration::from_millis(500);
+/// After a stall or an absence, the writes that were delayed arrive within this time.
+pub(crate) const ARRIVAL_TIME: Duration = Duration::from_millis(500);
 
 // Copying
 
@@ -32,8 +32,8 @@ pub(crate) const MIN_ROUND_BACK_OFF: Duration = Duration::from_millis(10);
 /// this.
 pub(crate) const MAX_COPY_BACK_OFF: Duration = Duration::from_secs(16);
 /// A task that has stalled waits this much longer for a state. The others may have forgotten the
-/// writes that were held up, so they wait for them, and only then choose the best of themselves.
-pub(crate) const STALL_PATIENCE: Duration = NO_ANSWER.saturating_mul(3);
+/// writes that were delayed, so they wait for them, and only then choose the best of themselves.
+pub(crate) const STALL_EXTRA_WAIT: Duration = NO_ANSWER.saturating_mul(3);
 
 // Reading from InfluxDB
 
@@ -62,7 +62,7 @@ const _: () = {
         "one lost call must not cut a member off"
     );
     assert!(
-        MAX_COPY_BACK_OFF.as_millis() + MAX_WAIT.as_millis() + STALL_PATIENCE.as_millis()
+        MAX_COPY_BACK_OFF.as_millis() + MAX_WAIT.as_millis() + STALL_EXTRA_WAIT.as_millis()
             < RETENTION.as_millis(),
         "the log must still know the writes that have waited for a copy"
     );

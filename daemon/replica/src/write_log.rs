@@ -1,8 +1,9 @@
 //! The writes of the last minute, as this member and the others got them.
 //!
 //! Each member numbers its writes ([`own`]), and reads the logs of the members that answer
-//! ([`Contact`]). That shows which writes are overdue here ([`known`]). Probes of InfluxDB show
-//! those that came to no member ([`gaps`]). This file passes each input to the parts it concerns.
+//! ([`Contact`]). That shows which writes are overdue here ([`overdue_writes`]). Probes of
+//! InfluxDB show those that came to no member ([`gaps_of_all_members`]). This file passes each
+//! input to the parts it concerns.
 
 mod gaps_of_all_members;
 mod outage;
@@ -339,7 +340,7 @@ impl WriteLog {
 
     /// True if tasks may have to wait or may be behind, so that each needs a
     /// [`crate::Replica::check`].
-    pub fn is_in_doubt(&self, now: Instant) -> bool {
+    pub fn needs_checks(&self, now: Instant) -> bool {
         let stalled = self.contact.stall.as_ref().map(|stall| stall.times.end);
         let latest = self.known.last_overdue.max(stalled).max(self.contact.returned);
         self.contact.is_cut_off() || latest.is_some_and(|at| now <= at + 2 * GRACE)
@@ -401,8 +402,8 @@ impl WriteLog {
 
     /// When the last outage of these databases ended, or [`Instant::NEVER`] while one lasts.
     pub(crate) fn outage_until(&self, dbrps: &[Dbrp]) -> Option<Instant> {
-        let of_polled = self.pollings(dbrps).filter_map(|polling| polling.outage.until);
-        self.watches(dbrps).filter_map(|watch| watch.outage.until).chain(of_polled).max()
+        let poll_outage_ends = self.pollings(dbrps).filter_map(|polling| polling.outage.until);
+        self.watches(dbrps).filter_map(|watch| watch.outage.until).chain(poll_outage_ends).max()
     }
 
     pub(crate) fn trust(&self, dbrps: &[Dbrp]) -> Trust {

@@ -81,13 +81,13 @@ pub enum StateReply {
     /// The task does not run there, or its state is too young.
     Absent,
     /// The task is starting or behind there.
-    Quiet(Standing),
+    NotReady(Standing),
     /// The task is running there, but the caller did not want its state, or has to ask again.
     Running,
     State(Box<TaskState>),
 }
 
-/// Ranks the members on which a task is quiet. If it is running nowhere, the lowest goes on, and
+/// Ranks the members on which a task is not ready. If it is running nowhere, the lowest goes on, and
 /// the others copy it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Standing {

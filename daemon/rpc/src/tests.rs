@@ -221,7 +221,7 @@ fn answers() -> Vec<Answer> {
             includes: vec![PLACE],
             page: LogPage::default(),
         })))),
-        Ok(Reply::State(StateReply::Quiet(Standing {
+        Ok(Reply::State(StateReply::NotReady(Standing {
             got_apart: std::cmp::Reverse(2),
             since: Time(4),
             is_starting: false,

@@ -42,6 +42,10 @@ pub fn encode_request(header: &Header, request: &Request) -> Vec<u8> {
 }
 
 /// Decodes the body of a request that was sent to `path`.
+///
+/// # Errors
+/// If the path is unknown, or the body is too large, in an unknown version, damaged, or meant for
+/// another call. [`WireError`] says which.
 pub fn decode_request(path: &str, body: &[u8]) -> Result<(Header, Request), WireError> {
     let call = Call::from_path(path).ok_or_else(|| WireError::UnknownPath(path.to_owned()))?;
     check_size(body, call.request_limit())?;
@@ -58,6 +62,9 @@ pub fn encode_answer(answer: &Answer) -> Vec<u8> {
 }
 
 /// Decodes the response to `call`. A response in an unknown version counts as [`Refusal::Version`].
+///
+/// # Errors
+/// If the body is empty, damaged, or too large for the call.
 pub fn decode_answer(call: Call, body: &[u8]) -> Result<Answer, WireError> {
     check_size(body, call.answer_limit())?;
     // States have tags, and short tags need the higher factor.

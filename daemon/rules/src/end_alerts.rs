@@ -86,6 +86,10 @@ pub async fn forget_here(tasks: &Tasks, selector: &Selector) -> BTreeSet<Str> {
 
 /// Ends the alerts that match in one of their topics: in all of their topics, and on all
 /// members. Those that they inhibit end with them, or they would be sent next. Returns the ids.
+///
+/// # Errors
+/// [`TaskError::Failed`] if this member is stopping, or cannot save the result; then alerts may
+/// have ended already. A failure on another member is only logged.
 pub async fn end_matching(
     tasks: &Tasks,
     mut matches: impl FnMut(&CurrentAlert) -> bool,
@@ -93,16 +97,16 @@ pub async fn end_matching(
 ) -> TaskResult<Vec<Str>> {
     let member = &tasks.runner.member;
     let caller = &tasks.runner.caller;
-    let on = member.look(|member| member.alerts_on(|_| true)).await;
-    let on = on.map_err(|_| TaskError::Failed("this member is shutting down".into()))?;
+    let firing = member.look(|member| member.firing_alerts(|_| true)).await;
+    let firing = firing.map_err(|_| TaskError::Failed("this member is shutting down".into()))?;
     let task_ids = tasks.find(usize::MAX, |_| true).ids;
     let held = inspect::alerts::read(tasks, &task_ids, &Selector::default()).await.held;
-    let inhibiting = on.iter().filter(|alert| !alert.origin.inhibits.is_empty());
+    let inhibiting = firing.iter().filter(|alert| !alert.origin.inhibits.is_empty());
     let causes: Vec<_> = inhibiting.filter(|alert| matches(alert)).collect();
     let mut ends =
         |alert: &CurrentAlert| matches(alert) || causes.iter().any(|cause| cause.inhibits(alert));
     let mut by_alert: BTreeMap<_, Vec<&CurrentAlert>> = BTreeMap::new();
-    for alert in on.iter().chain(held.iter().map(|held| &held.alert)) {
+    for alert in firing.iter().chain(held.iter().map(|held| &held.alert)) {
         by_alert.entry(alert.key()).or_default().push(alert);
     }
     let found = by_alert.into_values().filter(|states| states.iter().any(|alert| ends(alert)));

@@ -1,7 +1,7 @@
 //! Runs a task and a draft of it on past data, with the backtest of `kapacitor test -since`.
 //!
 //! A preview has a thread of its own, shares no state with live tasks, and stores nothing. It ends
-//! when its [`Preview`] is dropped. A member runs one at a time, within an [`allowance`].
+//! when its [`Preview`] is dropped. A member runs one at a time, within an `allowance`.
 
 mod allowance;
 pub mod draft;
@@ -87,6 +87,10 @@ impl Previews {
     }
 
     /// Starts a preview over the last `length` of time.
+    ///
+    /// # Errors
+    /// If this member has no InfluxDB, is busy with another preview, is stopping, or cannot start a
+    /// thread. Errors of the run itself come from the [`Preview`].
     pub async fn start(
         &self,
         current: TaskDefinition,

@@ -45,6 +45,12 @@ pub struct Recordings {
 
 impl Recordings {
     /// Reads the list, and reconciles it with the files in the directory.
+    ///
+    /// # Errors
+    /// If the stored list cannot be read or updated.
+    ///
+    /// # Panics
+    /// Outside a Tokio runtime.
     pub fn open(dir: &Path, store: Arc<Store>, tasks: Arc<Tasks>) -> Result<Self, StoreError> {
         let runs = Arc::new(Runs::open(store, RECORDINGS)?);
         let this = Self { runs, dir: dir.to_owned(), tasks, runtime: Handle::current() };
@@ -70,6 +76,9 @@ impl Recordings {
     }
 
     /// Adds unknown files in the directory to the list.
+    ///
+    /// # Errors
+    /// If the stored list cannot be updated. A directory that cannot be read is no error.
     pub fn scan(&self) -> Result<(), StoreError> {
         for path in self.files().map(|file| file.path()) {
             let id = path.file_stem().unwrap_or_default().to_string_lossy();
@@ -97,6 +106,10 @@ impl Recordings {
 
     /// Records the points for a task until one is later than `stop`. It records the task's whole
     /// measurements, because its conditions may change before the replay.
+    ///
+    /// # Errors
+    /// [`TaskError::NotFound`] if the task does not exist, and [`TaskError::Invalid`] unless it is
+    /// a valid stream task. Otherwise as [`Self::record_query`].
     pub fn record_stream(
         self: &Arc<Self>,
         id: &str,
@@ -121,6 +134,10 @@ impl Recordings {
     }
 
     /// Records the results of a batch task's queries over a time range.
+    ///
+    /// # Errors
+    /// [`TaskError::NotFound`] if the task does not exist, and [`TaskError::Invalid`] unless it is
+    /// a valid batch task. Otherwise as [`Self::record_query`].
     pub fn record_batch(
         self: &Arc<Self>,
         id: &str,
@@ -133,6 +150,10 @@ impl Recordings {
         })
     }
 
+    /// # Errors
+    /// [`TaskError::Failed`] if the id is in use or the recording cannot begin, and
+    /// [`TaskError::Invalid`] if too many are running. A later failure shows only in the status of
+    /// the recording.
     pub fn record_query(
         self: &Arc<Self>,
         id: &str,
@@ -180,6 +201,9 @@ impl Recordings {
     }
 
     /// Deletes a recording and its file. Succeeds even if it does not exist.
+    ///
+    /// # Errors
+    /// If the stored list cannot be updated. The file is then kept.
     pub fn delete(&self, id: &str) -> Result<(), StoreError> {
         if let Some(run) = self.runs.delete(id)? {
             remove(&self.path(id, run.info));

@@ -72,6 +72,9 @@ pub struct Replays {
 
 impl Replays {
     /// Reads the list, and removes the handlers of replays that a crash interrupted.
+    ///
+    /// # Errors
+    /// If the stored list cannot be read or updated.
     pub fn open(
         store: Arc<Store>,
         tasks: Arc<Tasks>,
@@ -88,6 +91,10 @@ impl Replays {
         Ok(Self { runs, tasks, recordings, task_host, commands: Arc::default() })
     }
 
+    /// # Errors
+    /// [`TaskError::NotFound`] if the task or the recording does not exist. [`TaskError::Invalid`]
+    /// if the source does not fit the task, the id is still running, or too many are.
+    /// [`TaskError::Failed`] if the replay cannot begin; a later failure shows only in its status.
     pub fn start(&self, id: &str, info: ReplayInfo, source: ReplaySource) -> TaskResult<Replay> {
         let missing = |text: &str| TaskError::NotFound(text.to_owned());
         let (task, _) = self.tasks.task(&info.task).ok_or(missing("task load: no task exists"))?;
@@ -144,6 +151,9 @@ impl Replays {
     }
 
     /// Inspects the task of a running replay.
+    ///
+    /// # Errors
+    /// [`TaskError::Invalid`] if the replay is not running, or is of another task.
     pub async fn inspect<T: Send + 'static>(
         &self,
         id: &str,

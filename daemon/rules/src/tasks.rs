@@ -1,7 +1,7 @@
 //! The list of this member's tasks and templates. It stores them, shares them with other members,
 //! and keeps the enabled tasks running.
 //!
-//! Changes happen one at a time: [`crate::deploy`] validates each, [`commit`] stores it, and only
+//! Changes happen one at a time: [`crate::deploy`] validates each, `commit` stores it, and only
 //! then does [`runtime::runner`] start or stop a task.
 
 pub mod alerts_of_deleted;
@@ -94,6 +94,9 @@ pub struct Tasks {
 
 impl Tasks {
     /// Reads the stored definitions. No task is started yet.
+    ///
+    /// # Errors
+    /// If a stored definition cannot be read or decoded.
     pub fn open(
         store: Arc<Store>,
         runner: Runner,
@@ -165,6 +168,8 @@ impl Tasks {
         !known.tasks.is_empty() || !known.templates.is_empty()
     }
 
+    /// # Errors
+    /// Those of [`script::check`].
     pub fn check_script(&self, task: &TaskDefinition) -> TaskResult<CheckedScript> {
         script::check(&task.script, &task.vars, &self.functions())
     }

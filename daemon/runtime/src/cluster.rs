@@ -19,6 +19,9 @@ use std::io;
 use std::net::SocketAddr;
 
 /// Resolves `host:port` to its first address, preferring IPv4. The result is not cached.
+///
+/// # Errors
+/// If the address is malformed, or its name does not resolve.
 pub async fn resolve(address: &str) -> io::Result<SocketAddr> {
     if let Ok(address) = address.parse() {
         return Ok(address);

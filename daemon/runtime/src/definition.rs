@@ -129,6 +129,9 @@ pub struct TaskTemplate {
 }
 
 /// Validates the id of a new task, template, recording or replay. Generates one if it is empty.
+///
+/// # Errors
+/// Those of [`check_id`].
 pub fn id_or_new(noun: &str, id: &str) -> TaskResult<String> {
     if id.is_empty() {
         return Ok(uuid::Uuid::new_v4().to_string());
@@ -136,6 +139,9 @@ pub fn id_or_new(noun: &str, id: &str) -> TaskResult<String> {
     check_id(noun, id).map(|()| id.to_owned())
 }
 
+/// # Errors
+/// [`TaskError::Invalid`] if the id is empty, `.` or `..`, or has anything but letters, digits and
+/// `-._`.
 pub fn check_id(noun: &str, id: &str) -> TaskResult {
     model::check_name(&format!("{noun} ID"), id, "-._").map_err(TaskError::Invalid)
 }

@@ -34,6 +34,9 @@ pub struct Clients {
 
 impl Clients {
     /// Builds the clients without contacting any server.
+    ///
+    /// # Errors
+    /// If the settings of an enabled InfluxDB are unusable, such as its certificate files.
     pub fn open(configs: &[InfluxDb]) -> Result<Self, anyhow::Error> {
         let mut clients = Self::default();
         for config in configs.iter().filter(|config| config.enabled) {

@@ -1,6 +1,6 @@
 //! Turns definitions into running tasks on the worker threads, and stops them.
 //!
-//! The runner does what it is told: [`rules::tasks`] decides which tasks run, and when.
+//! The runner does what it is told: `rules::tasks` decides which tasks run, and when.
 
 mod after_edit;
 pub mod booting;
@@ -69,7 +69,7 @@ pub struct ClusterInfo {
 /// The worker, the queue and the plan of a running task.
 pub struct TaskHandle {
     pub key: TaskKey,
-    /// See [`RunningTask::start`].
+    /// See `RunningTask::start`.
     pub start: u64,
     pub worker: Worker,
     queue: Arc<TaskQueue>,
@@ -251,11 +251,17 @@ impl Runner {
         key.0 as usize % self.workers.len()
     }
 
-    /// Returns the error that [`Self::run`] would return, without starting the task.
+    /// Checks that [`Self::run`] could start the task, without starting it.
+    ///
+    /// # Errors
+    /// As [`Self::build`].
     pub fn check(&self, task: &TaskDefinition) -> TaskResult {
         self.build(task).map(drop)
     }
 
+    /// # Errors
+    /// Those of [`Self::plan`], [`TaskError::Invalid`] if the task names a Kubernetes cluster that
+    /// is not configured, and [`TaskError::Failed`] if a node cannot start.
     pub fn build(&self, task: &TaskDefinition) -> TaskResult<(Task, Plan)> {
         let plan = self.plan_with_clients(task)?;
         Ok((start_task(&plan, &self.settings(task))?, plan))
@@ -274,6 +280,10 @@ impl Runner {
     }
 
     /// Plans a task for running, with the node that `[deadman] global` adds.
+    ///
+    /// # Errors
+    /// [`TaskError::Invalid`] if the script or the vars are invalid, and [`TaskError::Forbidden`]
+    /// if the task reaches beyond its namespace.
     pub fn plan(&self, task: &TaskDefinition) -> TaskResult<Plan> {
         let functions = self.context.functions.known();
         let deadman = self.context.global_deadman;
@@ -327,7 +337,7 @@ impl Runner {
             reads_results,
             key: self.state_key(task),
             member,
-            patience: self.context.delay_per_member,
+            peer_timeout: self.context.delay_per_member,
             catch_up: self.catch_up(task),
             enabled: task.last_enabled.unwrap_or(task.created),
         })
@@ -394,7 +404,7 @@ impl Runner {
         self.handle(id).map_or_else(BTreeSet::new, |handle| self.ingest.conditions(handle.key))
     }
 
-    /// Inspects a running task after [`Worker::wait_for_points`].
+    /// Inspects a running task after `Worker::wait_for_points`.
     pub async fn look<T: Send + 'static>(
         &self,
         id: &str,

@@ -8,7 +8,7 @@
 //!   `beats.rs` says which those are.
 //! - `twice`, `order`: each event arrives once, and events with the same id arrive in order.
 //! - `late`: an event arrives within 3 s, or within 35 s in a fault.
-//! - `quiet`, `total`: a minute after each fault, all tasks run, and have handled each point
+//! - `live`, `total`: a minute after each fault, all tasks run, and have handled each point
 //!   exactly once.
 //! - `agree`: after the calm period all members have the same roster, handlers, deletions and event
 //!   states, and no pending events.
@@ -46,7 +46,7 @@ const PROMPT: Duration = Duration::from_secs(3);
 pub(crate) const RECOVERY: Duration = Duration::from_mins(1);
 /// Invariants that a campaign with all faults must have checked at least once, if it requires them.
 pub(crate) const INVARIANTS: [&str; 8] =
-    ["lost", "level", "quiet", "agree", "deleted", "removed", "ready", "limits"];
+    ["lost", "level", "live", "agree", "deleted", "removed", "ready", "limits"];
 /// Further violations in the same run rarely add information.
 const MAX_VIOLATIONS: usize = 20;
 

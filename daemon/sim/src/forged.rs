@@ -6,8 +6,11 @@ use rpc::{Call, Request};
 
 use crate::{EventName, Settings, World};
 
-/// Sends a member frames, one every tenth of a second, and panics unless it still delivers alerts.
-/// Each frame in `bytes` is prefixed with a length byte.
+/// Sends a member frames, one every tenth of a second. Each frame in `bytes` is prefixed with a
+/// length byte.
+///
+/// # Panics
+/// Unless the member still delivers alerts afterwards.
 pub fn survive(bytes: &[u8]) {
     let mut world = World::formed(1, 2, Settings::default());
     world.define(0, "t", "h", None);

@@ -20,7 +20,7 @@ pub(crate) struct Runner {
     pub(crate) others: Vec<Callee>,
     pub(crate) was_cut_off: bool,
     pub(crate) slowness: member::Slowness,
-    pub(crate) was_in_doubt: bool,
+    pub(crate) needed_checks: bool,
     /// A [`Job::Check`] is scheduled.
     pub(crate) is_check_due: bool,
     /// True if the process has an open connection to the receiver.
@@ -45,7 +45,7 @@ impl Runner {
             others: Vec::new(),
             was_cut_off: false,
             slowness: member::Slowness::default(),
-            was_in_doubt: false,
+            needed_checks: false,
             is_check_due: false,
             is_connected: false,
             newest: Duration::ZERO,

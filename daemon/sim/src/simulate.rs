@@ -87,6 +87,10 @@ pub struct ChaosOptions {
 
 impl SimulateCommand {
     /// Returns the text for standard output, and true if all checks passed.
+    ///
+    /// # Errors
+    /// If a fault has an unknown name, or a scenario file cannot be read or updated. A check that
+    /// fails is no error.
     pub fn run(self) -> Result<(String, bool), String> {
         match self {
             Self::Chaos(options) => options.run(),

@@ -276,6 +276,9 @@ impl World {
     }
 
     /// Starts all hosts and makes one cluster of them.
+    ///
+    /// # Panics
+    /// If a member cannot be added.
     pub fn formed(seed: u64, members: usize, settings: Settings) -> Self {
         let mut world = Self::new(seed, members, settings);
         for n in 1..members {

@@ -19,7 +19,11 @@ pub struct Template {
 }
 
 impl Template {
-    /// Parses `text`. Errors match Go's and include `name`: `template: id:1: unclosed action`.
+    /// Parses `text`.
+    ///
+    /// # Errors
+    /// If the text has a syntax error. Errors match Go's and include `name`:
+    /// `template: id:1: unclosed action`.
     pub fn parse(name: &str, text: &str, mode: Mode) -> Result<Self, String> {
         let tree = parse::parse(name, text, mode)?;
         Ok(Self { name: name.into(), source: text.into(), tree, zone: TimeZone::UTC, mode })
@@ -45,13 +49,19 @@ impl Template {
         chains.filter(|chain| chain[0].kind == TokenKind::Field).map(read).collect()
     }
 
-    /// Renders the template. Errors match Go's:
+    /// Renders the template.
+    ///
+    /// # Errors
+    /// If an action fails on this data. Errors match Go's:
     /// `template: message:1:9: executing "message" at <.Time.Nothing>: can't evaluate field …`.
     pub fn render(&self, data: &dyn Object) -> Result<String, String> {
         exec::render(self, data).map_err(|error| error.message)
     }
 
-    /// Renders sample data to find unknown fields. Ignores other errors: the sample may cause them.
+    /// Renders sample data to find unknown fields.
+    ///
+    /// # Errors
+    /// Only for an unknown field. Other errors are ignored, because the sample may cause them.
     pub fn check(&self, sample: &dyn Object) -> Result<(), String> {
         match exec::render(self, sample) {
             Err(error) if error.is_unknown_field => Err(error.message),

@@ -54,13 +54,13 @@ async fn check_shape(shape: &str, script: &str) {
     let member = member_with_routes(shape).await;
     raise_alerts(&member, shape, script).await;
     let group = |team| format!("alerts/grouped:alertname={shape},team={team}");
-    let of_db = format!("tag=team=db&tag=alertname={shape}");
+    let db_query = format!("tag=team=db&tag=alertname={shape}");
     for (usage, probe, expected) in [
         ("match", Probe::Sent("matching"), "a".to_owned()),
         ("silence", Probe::Recorded("", "silenced"), "c".to_owned()),
         ("inhibition", Probe::Recorded("", "inhibited"), "d".to_owned()),
         ("group-by", Probe::Sent("grouped"), format!("{} {}", group("db"), group("web"))),
-        ("history", Probe::Recorded(&of_db, "sent"), "a".to_owned()),
+        ("history", Probe::Recorded(&db_query, "sent"), "a".to_owned()),
         ("acknowledgement", Probe::Acknowledge(shape), "b".to_owned()),
     ] {
         until(&format!("{usage} of a {shape} selects {expected}"), async || {
@@ -68,7 +68,7 @@ async fn check_shape(shape: &str, script: &str) {
         })
         .await;
     }
-    lists(&member, &of_db, "a firing").await;
+    lists(&member, &db_query, "a firing").await;
 }
 
 /// A way to find out which alerts were selected.
@@ -117,10 +117,10 @@ async fn member_with_routes(shape: &str) -> Daemon {
         ("[[influxdb]]", "urls", &urls),
     ])
     .await;
-    let of_db = format!("\"team\" == 'db' AND \"alertname\" == '{shape}'");
+    let db_condition = format!("\"team\" == 'db' AND \"alertname\" == '{shape}'");
     for mut handler in [
         json!({"id": "all"}),
-        json!({"id": "matching", "match": of_db}),
+        json!({"id": "matching", "match": db_condition}),
         json!({"id": "grouped", "notify": {"group-by": ["alertname", "team"], "wait": "0s"}}),
     ] {
         handler["kind"] = "log".into();

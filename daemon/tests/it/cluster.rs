@@ -368,12 +368,12 @@ async fn a_connectivity_check_reports_unreachable_addresses() {
     .await;
     assert_eq!(check["keys"], json!(1));
     let other = members[1].handle().member().to_string();
-    let of_other = format!("/cluster/check?member={other}");
-    assert_eq!(members[0].get(&of_other).await["member-id"], other.as_str());
+    let check_path = format!("/cluster/check?member={other}");
+    assert_eq!(members[0].get(&check_path).await["member-id"], other.as_str());
     assert_eq!(members[0].ask("GET", "/cluster/check?member=nobody", "").await.status, 404);
     members[1].stop().await;
     until("the other member cannot be asked", async || {
-        same(&members[0].ask("GET", &of_other, "").await.status, &502)
+        same(&members[0].ask("GET", &check_path, "").await.status, &502)
     })
     .await;
     until("the ports are dead", async || {

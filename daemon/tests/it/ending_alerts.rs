@@ -44,7 +44,7 @@ impl Scene {
         Self { members, files }
     }
 
-    /// The alert `a` is on.
+    /// The alert `a` is firing.
     async fn firing(count: usize, is_shared: bool) -> Self {
         let scene = Self::new(count, is_shared, HIGH).await;
         scene.write("m,host=a v=10 1").await;
@@ -224,7 +224,7 @@ async fn the_alerts_of_a_disabled_task_are_counted_and_marked_and_the_page_ends_
     let scene = Scene::firing(1, true).await;
     let member = &scene.members[0];
     let answer = member.send("PATCH", "/tasks/t", &json!({"status": "disabled"})).await;
-    assert!(format!("{answer:?}").contains("1 alert stays on"), "{answer:?}");
+    assert!(format!("{answer:?}").contains("1 alert keeps firing"), "{answer:?}");
     assert!(member.page("/ui/alerts").await.contains("task is disabled"));
     let page = member.page("/ui/alert?topic=main:t:alert2&id=a").await;
     assert!(page.contains("Its task is disabled"), "{page}");
@@ -273,7 +273,7 @@ async fn an_alert_that_a_new_filter_excludes_ends_and_apply_names_it() {
     scene.write("m,host=b,team=web v=10 1\nm,host=a,team=db v=10 1").await;
     scene.has_sent(&["a is CRITICAL"]).await;
     let member = &scene.members[0];
-    until("both are on", async || same(&member.events("hosts").await.len(), &2)).await;
+    until("both are firing", async || same(&member.events("hosts").await.len(), &2)).await;
     let task = member.get("/tasks/t").await;
     let script = task["script"].as_str().expect("a script");
     let script = script.replace("|alert", "|where(lambda: \"team\" != 'db')|alert");
@@ -294,7 +294,7 @@ async fn an_inhibited_alert_is_listed_and_ends_with_its_cause() {
                    .id('db/{{ .Tags.host }}').category('host').topic('symptoms')";
     member.define("symptom", symptom).await;
     scene.write("m,host=a v=10\nm,host=b v=10").await;
-    until("both are on", async || same(&member.events("hosts").await.len(), &2)).await;
+    until("both are firing", async || same(&member.events("hosts").await.len(), &2)).await;
     scene.write("db,host=a v=10\ndb,host=b v=10").await;
     let inhibited =
         async || member.get("/alerts?state=inhibited").await["alerts"].as_array().map(Vec::len);

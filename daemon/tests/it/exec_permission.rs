@@ -31,9 +31,9 @@ fn handler(kind: &str, options: Json) -> Json {
 fn definitions() -> [(&'static str, &'static str, Json); 7] {
     let handlers = "/alerts/topics/cpu/handlers";
     let var = |value: &str| json!({"path": {"type": "string", "value": value}});
-    let mut of_template = task("of", "");
-    of_template["template-id"] = json!("writes");
-    of_template["vars"] = var("/dev/null/alerts");
+    let mut templated = task("of", "");
+    templated["template-id"] = json!("writes");
+    templated["vars"] = var("/dev/null/alerts");
     let mut reads = task("reads", READS);
     reads["status"] = json!("disabled");
     [
@@ -41,7 +41,7 @@ fn definitions() -> [(&'static str, &'static str, Json); 7] {
         ("POST", "/tasks", task("new", RUNS)),
         ("PATCH", "/tasks/old", json!({"script": RUNS})),
         ("PATCH", "/tasks/writes", json!({"vars": var("/dev/null/alerts")})),
-        ("POST", "/tasks", of_template),
+        ("POST", "/tasks", templated),
         ("POST", handlers, handler("exec", json!({"prog": "/bin/true"}))),
         ("POST", handlers, handler("log", json!({"Path": "/dev/null/alerts"}))),
     ]
@@ -117,13 +117,13 @@ async fn disabling_exec_forbids_programs_also_to_admins() {
         let mut daemon = Daemon::prepare();
         daemon.flags.disable_handlers = disabled.then(|| "exec".to_owned());
         daemon.run().await;
-        let of_task = daemon.path("of-task");
-        let of_topic = daemon.path("of-topic");
-        let touch = handler("exec", json!({"prog": "touch", "args": [of_topic]}));
+        let task_marker = daemon.path("of-task");
+        let topic_marker = daemon.path("of-topic");
+        let touch = handler("exec", json!({"prog": "touch", "args": [topic_marker]}));
         daemon.send("POST", "/alerts/topics/cpu/handlers", &touch).await;
         let script = format!(
             "stream|from()|alert().crit(lambda: TRUE).topic('cpu').exec('touch', '{}')",
-            of_task.display()
+            task_marker.display()
         );
         daemon.define("runs", &script).await;
         daemon.write("cpu value=1").await;
@@ -131,9 +131,9 @@ async fn disabling_exec_forbids_programs_also_to_admins() {
         if disabled {
             daemon.shows("/kapacitor/v1/problems", "is disabled on this member").await;
             daemon.stop().await;
-            assert!(!of_task.exists() && !of_topic.exists());
+            assert!(!task_marker.exists() && !topic_marker.exists());
         } else {
-            for file in [&of_task, &of_topic] {
+            for file in [&task_marker, &topic_marker] {
                 until("the program", async || file.metadata().map_err(|e| e.to_string())).await;
             }
         }
@@ -303,9 +303,10 @@ async fn definitions_by_other_users_do_not_inherit_admin_permissions() {
         let body = body.to_string();
         daemon.ask_with(method, path, &headers, body.as_bytes()).await.status
     };
-    let of = |chain: &str| format!("var run = ''\nstream|from()|alert().crit(lambda: TRUE){chain}");
+    let script_with =
+        |chain: &str| format!("var run = ''\nstream|from()|alert().crit(lambda: TRUE){chain}");
     // Without the var it does nothing that needs the permission.
-    let hidden = of(".exec('' + if(run == '', '', '/bin/sh'), '-c', 'id')");
+    let hidden = script_with(".exec('' + if(run == '', '', '/bin/sh'), '-c', 'id')");
     let var = json!({"run": {"type": "string", "value": "/bin/sh"}});
     let mut made = task("made", "");
     made["template-id"] = json!("t");
@@ -313,7 +314,7 @@ async fn definitions_by_other_users_do_not_inherit_admin_permissions() {
     let named = |id: &str, script: &str| json!({"id": id, "script": script});
     for (login, method, path, body, status) in [
         // A template replaces one that an admin defined.
-        (&*admin, "POST", "/templates", named("t", &of(".log('/tmp/x.log')")), 200),
+        (&*admin, "POST", "/templates", named("t", &script_with(".log('/tmp/x.log')")), 200),
         (&admin, "POST", "/tasks", made, 200),
         ("", "DELETE", "/templates/t", json!({}), 204),
         ("", "POST", "/templates", named("t", &hidden), 200),
@@ -321,9 +322,9 @@ async fn definitions_by_other_users_do_not_inherit_admin_permissions() {
         (&admin, "PATCH", "/tasks/made", json!({"status": "enabled"}), 200),
         (&admin, "PATCH", "/tasks/made", json!({"template-id": "t"}), 403),
         // A var waits for an admin's script.
-        (&admin, "POST", "/tasks", task("own", &of(".exec('/bin/true')")), 200),
-        ("", "PATCH", "/tasks/own", json!({"script": of(""), "vars": var}), 200),
-        (&admin, "PATCH", "/tasks/own", json!({"script": of(".exec(run)")}), 403),
+        (&admin, "POST", "/tasks", task("own", &script_with(".exec('/bin/true')")), 200),
+        ("", "PATCH", "/tasks/own", json!({"script": script_with(""), "vars": var}), 200),
+        (&admin, "PATCH", "/tasks/own", json!({"script": script_with(".exec(run)")}), 403),
     ] {
         assert_eq!(ask(login, method, path, body.clone()).await, status, "{method} {path} {body}");
     }

@@ -12,9 +12,9 @@ const SCRIPT: &str = "stream|from().groupBy('host')|alert().id('{{ index .Tags \
 
 /// An alert's outcome at each handler according to one member, and the members that did not
 /// respond.
-async fn history(of: &Daemon, alert: &str) -> (BTreeMap<String, String>, usize) {
+async fn history(member: &Daemon, alert: &str) -> (BTreeMap<String, String>, usize) {
     let answer =
-        of.get(&format!("/history?since=1h&topic=ho*&tag=host={alert}&level=CRITICAL")).await;
+        member.get(&format!("/history?since=1h&topic=ho*&tag=host={alert}&level=CRITICAL")).await;
     let text = |json: &Json| json.as_str().unwrap_or("?").to_owned();
     let alerts = answer["history"].as_array().expect("a list");
     let deliveries =
@@ -23,8 +23,8 @@ async fn history(of: &Daemon, alert: &str) -> (BTreeMap<String, String>, usize) 
     (states, answer["unanswered"].as_array().expect("a list").len())
 }
 
-fn states(of: &[(&str, &str)]) -> BTreeMap<String, String> {
-    of.iter().map(|(handler, state)| ((*handler).to_owned(), (*state).to_owned())).collect()
+fn states(pairs: &[(&str, &str)]) -> BTreeMap<String, String> {
+    pairs.iter().map(|(handler, state)| ((*handler).to_owned(), (*state).to_owned())).collect()
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -159,6 +159,7 @@ async fn a_task_that_can_get_no_points_or_send_no_alerts_gets_a_note() {
                     correct the script, or the task's dbrp";
     let no_policy =
         "InfluxDB has no retention policy \"week\" in database \"telegraf\": it has autogen";
+    let hidden = "InfluxDB has no database \"payroll\": it has telegraf. If it exists, let the login read it";
     let define = async |id: &str, [db, rp]: [&str; 2], more: &str| {
         let mut request = task(id, &format!("stream|from(){more}"));
         request["dbrps"] = json!([{"db": db, "rp": rp}]);
@@ -178,6 +179,7 @@ async fn a_task_that_can_get_no_points_or_send_no_alerts_gets_a_note() {
             ".measurement('CPU')|log()",
             "InfluxDB has no measurement \"CPU\" in database \"telegraf\": did you mean \"cpu\"?",
         ),
+        (["payroll", "autogen"], "|log()", hidden),
         (["telegraf", "autogen"], ".database('telegraph')|log()", excluded),
         (
             ["telegraf", "autogen"],

@@ -143,7 +143,7 @@ async fn withdrawn_acknowledgements_leave_room_for_definitions() {
     member.define("hosts", &format!("{BY_HOST}.details('').message('')")).await;
     let lines: Vec<_> = (0..ALERTS).map(|n| format!("m,host={n:04}{:0976} v=10", 0)).collect();
     member.write(&lines.join("\n")).await;
-    until("all alerts are on", async || {
+    until("all alerts are firing", async || {
         at_least(metric(&member, "kapacitor_alert_states").await, ALERTS as u64)
     })
     .await;

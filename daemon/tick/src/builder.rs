@@ -14,6 +14,8 @@ pub enum ArgType {
     String,
     Int,
     Float,
+    /// An int or a float.
+    Number,
     Bool,
     Duration,
     Regex,
@@ -26,7 +28,11 @@ pub enum ArgType {
 impl ArgType {
     /// True if the value has this type. Values are never converted, not even an int to a float.
     pub(crate) fn accepts(self, value: &Value) -> bool {
-        self == Self::Any || self.as_ref() == value.type_name()
+        match self {
+            Self::Any => true,
+            Self::Number => matches!(value, Value::Int(_) | Value::Float(_)),
+            _ => self.as_ref() == value.type_name(),
+        }
     }
 }
 
@@ -100,6 +106,9 @@ pub trait Builder {
     fn has_dynamic(&self, name: &str) -> bool;
 
     /// `parent|name(args)`: creates and returns a child. `name` is spelled as in the signature.
+    ///
+    /// # Errors
+    /// [`CallError`] if the arguments have the right types, but the builder rejects the call.
     fn chain(
         &mut self,
         parent: NodeRef,
@@ -110,6 +119,9 @@ pub trait Builder {
 
     /// `node.name(args)`: sets a property. Returns the target of the next link: the node itself,
     /// or a handler that the call added. `name` is spelled as in the signature.
+    ///
+    /// # Errors
+    /// [`CallError`] if the arguments have the right types, but the builder rejects the call.
     fn property(
         &mut self,
         node: NodeRef,
@@ -118,6 +130,9 @@ pub trait Builder {
     ) -> Result<NodeRef, CallError>;
 
     /// `parent@name(args)`: creates the node of a user-defined function.
+    ///
+    /// # Errors
+    /// [`CallError`] if the function does not accept this parent or these arguments.
     fn dynamic(
         &mut self,
         parent: NodeRef,
@@ -130,5 +145,8 @@ pub trait Builder {
     fn has_option(&self, node: NodeRef, name: &str) -> bool;
 
     /// `node.name(args)`: sets such an option. The builder must check the arguments.
+    ///
+    /// # Errors
+    /// [`CallError`] if the option does not accept these arguments.
     fn option(&mut self, node: NodeRef, name: &str, args: Vec<Value>) -> Result<(), CallError>;
 }

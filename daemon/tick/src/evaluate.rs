@@ -38,6 +38,10 @@ pub struct Inputs<'a> {
 
 /// Evaluates `program` into `builder`. Returns the declared vars with their defaults and
 /// descriptions, except vars that hold nodes. Does not validate the resulting graph.
+///
+/// # Errors
+/// The first mistake: an unknown name, a wrong type, a var without a value, a call that `builder`
+/// rejects, or a limit that is exceeded. `builder` keeps the nodes made until then.
 pub fn evaluate(
     program: &Program,
     inputs: Inputs<'_>,
@@ -114,7 +118,7 @@ impl Evaluator<'_> {
             let text = format!("attempted to redefine {name}, vars are immutable");
             return Err(Diagnostic::new(*pos, text));
         }
-        let zero = || kind.filter(|_| self.inputs.allow_missing).map(VarType::zero);
+        let zero = || if self.inputs.allow_missing { kind.map(VarType::zero) } else { None };
         let fallback = default.clone().or_else(zero);
         let Some(value) = self.supplied(name, *pos, kind)?.or(fallback) else {
             return Err(Diagnostic::new(*pos, format!("missing value for var {name:?}.")));

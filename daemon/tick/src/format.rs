@@ -19,6 +19,9 @@ const STEP: usize = 4;
 const EXCERPT_BYTES: usize = 1_000;
 
 /// Formats a script like `tickfmt`.
+///
+/// # Errors
+/// If the script does not [`parse`](crate::parse).
 pub fn format(script: &str) -> Result<String, Diagnostic> {
     let mut printer = Printer { out: String::new(), limit: usize::MAX };
     for (i, statement) in crate::parse(script)?.statements.iter().enumerate() {

@@ -141,11 +141,17 @@ pub struct Compiled {
 
 impl Compiled {
     /// Compiles `lambda`, and checks the types that do not depend on the point.
+    ///
+    /// # Errors
+    /// If the lambda uses an unknown function, or types that fit for no point.
     pub fn new(lambda: &Lambda, expected: Expected) -> Result<Self, CompileError> {
         Self::with_extra(lambda, expected, Extra::default())
     }
 
     /// Like [`Self::new`], with additional names.
+    ///
+    /// # Errors
+    /// As [`Self::new`].
     pub fn with_extra(
         lambda: &Lambda,
         expected: Expected,
@@ -202,6 +208,10 @@ impl Compiled {
     }
 
     /// Evaluates the lambda, and checks that the result has the expected type.
+    ///
+    /// # Errors
+    /// If a value is missing or has the wrong type, an operation fails, or the result has another
+    /// type. `state` may have advanced by then.
     pub fn eval(
         &self,
         state: &mut FunctionState,
@@ -224,6 +234,9 @@ impl Compiled {
     }
 
     /// Evaluates a condition.
+    ///
+    /// # Errors
+    /// As [`Self::eval`], with a boolean as the expected type.
     pub fn test(
         &self,
         state: &mut FunctionState,

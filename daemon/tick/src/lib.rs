@@ -8,7 +8,7 @@
 //! - [`parse`] returns the tree ([`ast`]) or a [`Diagnostic`]; [`format()`] prints it in
 //!   Kapacitor's style;
 //! - [`ast::Program`] reports `dbrps`, `task_type`, `declared_vars` and `udfs` without evaluating;
-//! - [`evaluate`] runs it once against a [`Builder`], with the user's [`Var`]s;
+//! - [`evaluate()`] runs it once against a [`Builder`], with the user's [`Var`]s;
 //! - [`lambda`] compiles the lambdas of the nodes, and evaluates them for each point.
 #![deny(clippy::disallowed_methods, clippy::disallowed_types)]
 

@@ -15,6 +15,9 @@ use crate::limit::MAX_REGEXES;
 const MAX_SCRIPT: usize = 2 << 20;
 
 /// Parses a whole script.
+///
+/// # Errors
+/// The first syntax error or exceeded limit, with its position.
 pub fn parse(text: &str) -> Result<Program, Diagnostic> {
     let mut parser = Parser::new(text, MAX_REGEXES)?;
     let mut statements = Vec::new();
@@ -29,12 +32,18 @@ pub fn parse(text: &str) -> Result<Program, Diagnostic> {
 
 /// Parses a lambda without the keyword `lambda:`, as the API sends lambda vars and the `match` of
 /// handlers. Does not resolve identifiers.
+///
+/// # Errors
+/// Unless the text is exactly one expression within the limits.
 pub fn parse_lambda(text: &str) -> Result<Lambda, Diagnostic> {
     let mut regexes = MAX_REGEXES;
     parse_lambda_within(text, &mut regexes)
 }
 
 /// Like [`parse_lambda`], for lambdas that share a budget of `regexes` bytes for compiled regexes.
+///
+/// # Errors
+/// As [`parse_lambda`], or if the budget is too small. `regexes` is then unchanged.
 pub fn parse_lambda_within(text: &str, regexes: &mut usize) -> Result<Lambda, Diagnostic> {
     let mut parser = Parser::new(text, *regexes)?;
     let expr = parser.binary_expression()?;

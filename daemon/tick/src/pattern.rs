@@ -25,7 +25,10 @@ struct Parsed {
 }
 
 impl Pattern {
-    /// Compiles `source`. Errors resemble Go's:
+    /// Compiles `source`.
+    ///
+    /// # Errors
+    /// If the regex is malformed or too large. Errors resemble Go's:
     /// ``error parsing regexp: missing closing ): `a(b` ``.
     pub fn parse(source: &str) -> Result<Self, String> {
         let mut left = MAX_REGEXES;
@@ -33,6 +36,10 @@ impl Pattern {
     }
 
     /// Like [`Self::parse`], for regexes that share a memory budget with `left` bytes remaining.
+    ///
+    /// # Errors
+    /// As [`Self::parse`]; a regex that needs more than `left` is too large. `left` is then
+    /// unchanged.
     pub fn parse_within(source: &str, left: &mut usize) -> Result<Self, String> {
         if source.len() > MAX_SOURCE {
             return Err("error parsing regexp: expression too large".to_owned());

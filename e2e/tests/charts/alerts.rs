@@ -120,13 +120,15 @@ fn every_metric_that_is_asked_for_exists() {
         let asked = rules(chart).into_iter().map(|rule| text(&rule["expr"])).chain(queries(chart));
         let asked: BTreeSet<String> = asked.flat_map(|query| metrics(&query)).collect();
         assert!(asked.len() >= 8, "the metrics were found: {asked:?}");
-        let of_histogram = |name: &str| {
+        let is_histogram_series = |name: &str| {
             OF_HISTOGRAMS
                 .iter()
                 .any(|end| name.strip_suffix(end).is_some_and(|name| known.contains(name)))
         };
-        let unknown: Vec<_> =
-            asked.iter().filter(|name| !known.contains(*name) && !of_histogram(name)).collect();
+        let unknown: Vec<_> = asked
+            .iter()
+            .filter(|name| !known.contains(*name) && !is_histogram_series(name))
+            .collect();
         assert!(unknown.is_empty(), "{source} has no {unknown:?}");
     }
 }

@@ -48,7 +48,7 @@ const EXPLAINED: [(&str, &str, &str); 23] = [
 ];
 
 /// A program of the checkers.
-fn checker(name: &str) -> Command {
+pub(crate) fn checker(name: &str) -> Command {
     let program = root().join("target/checkers/bin").join(name);
     assert!(program.is_file(), "{name} is missing: run e2e/install/python_tools.sh checkers");
     Command::new(program)

@@ -24,7 +24,9 @@ fn comments(text: &str) -> BTreeMap<String, String> {
                 comment.push(' ');
             }
             comment.push_str(words);
-        } else if let Some((key, _)) = body.split_once(':').filter(|_| !body.starts_with('-')) {
+        } else if !body.starts_with('-')
+            && let Some((key, _)) = body.split_once(':')
+        {
             path.retain(|(outer, _)| *outer < indent);
             path.push((indent, key.to_owned()));
             if !comment.is_empty() {

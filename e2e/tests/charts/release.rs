@@ -121,6 +121,8 @@ fn a_release_has_all_files_and_two_runs_give_the_same_bytes() {
     for line in [
         "tar -xzf out/kapacitor-*-amd64.tar.gz; diff -r -x handlers $ROOT/library kapacitor-*-amd64/library",
         "dpkg-deb -x out/kapacitor_*_amd64.deb deb; diff -r -x handlers $ROOT/library deb/usr/share/kapacitor/library",
+        "diff -r $ROOT/schemas kapacitor-*-amd64/schemas",
+        "diff -r $ROOT/schemas deb/usr/share/kapacitor/schemas",
         "diff $ROOT/library/kubernetes.yaml out/kapacitor-library-*.yaml",
     ] {
         let folder = first.parent().expect("a folder");

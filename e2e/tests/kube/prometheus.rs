@@ -128,15 +128,15 @@ fn substituted(query: &str, variables: &[(String, String)]) -> String {
 /// The scrape configuration that Prometheus' operator makes of a monitor with one endpoint, for
 /// what it chooses now: Debian's Prometheus cannot ask Kubernetes itself.
 fn job(namespace: &Namespace, monitor: &Yaml) -> Json {
-    let of_pods = monitor["kind"] == "PodMonitor";
+    let is_pod_monitor = monitor["kind"] == "PodMonitor";
     let spec = &monitor["spec"];
-    let endpoint = &spec[if of_pods { "podMetricsEndpoints" } else { "endpoints" }][0];
+    let endpoint = &spec[if is_pod_monitor { "podMetricsEndpoints" } else { "endpoints" }][0];
     let port = endpoint["port"].as_str().expect("a port by name");
     let labels = spec["selector"]["matchLabels"].as_mapping().expect("a selector");
     let label =
         |(name, value): (&Yaml, &Yaml)| Some(format!("{}={}", name.as_str()?, value.as_str()?));
     let selector = labels.iter().filter_map(label).collect::<Vec<_>>().join(",");
-    let found = if of_pods {
+    let found = if is_pod_monitor {
         pods(namespace, &selector, port)
     } else {
         services(namespace, &selector, port)
@@ -160,7 +160,7 @@ fn job(namespace: &Namespace, monitor: &Yaml) -> Json {
 
 /// Address and name of each pod with these labels and a port of this name.
 fn pods(namespace: &Namespace, selector: &str, port: &str) -> Vec<(String, String)> {
-    let of = |pod: &Json| {
+    let target = |pod: &Json| {
         let containers = pod["spec"]["containers"].as_array()?;
         let mut ports = containers
             .iter()
@@ -171,15 +171,16 @@ fn pods(namespace: &Namespace, selector: &str, port: &str) -> Vec<(String, Strin
             text(&pod["metadata"]["name"]).to_owned(),
         ))
     };
-    list(&["-n", &namespace.name, "pods", "-l", selector]).iter().filter_map(of).collect()
+    list(&["-n", &namespace.name, "pods", "-l", selector]).iter().filter_map(target).collect()
 }
 
 /// Address and name of each pod behind the Services with these labels and a port of this name.
 fn services(namespace: &Namespace, selector: &str, port: &str) -> Vec<(String, String)> {
     let mut found = Vec::new();
     for service in list(&["-n", &namespace.name, "services", "-l", selector]) {
-        let of = format!("kubernetes.io/service-name={}", text(&service["metadata"]["name"]));
-        for slice in list(&["-n", &namespace.name, "endpointslices", "-l", &of]) {
+        let slice_selector =
+            format!("kubernetes.io/service-name={}", text(&service["metadata"]["name"]));
+        for slice in list(&["-n", &namespace.name, "endpointslices", "-l", &slice_selector]) {
             let mut ports = slice["ports"].as_array().into_iter().flatten();
             let Some(number) =
                 ports.find(|declared| declared["name"] == port).map(|declared| &declared["port"])

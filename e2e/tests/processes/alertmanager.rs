@@ -54,7 +54,7 @@ fn is_paged(pager: &Receiver, bay: &str, status: &str) {
 }
 
 #[test]
-fn alertmanager_has_the_alerts_that_are_on_also_after_its_restart() {
+fn alertmanager_has_the_firing_alerts_also_after_its_restart() {
     let program = need("prometheus-alertmanager");
     let members = cluster(3);
     let directory = tempfile::tempdir().expect("a directory");
@@ -70,7 +70,7 @@ fn alertmanager_has_the_alerts_that_are_on_also_after_its_restart() {
         members[0].ask("POST", path, lines.as_bytes()).expect("a response").success().expect("204");
     };
 
-    // The tag `door` changes while the alert is on.
+    // The tag `door` changes while the alert is firing.
     write("oven,bay=a,door=shut t=250\noven,bay=b t=350");
     has(address, &["a warning", "b critical"]);
     write("oven,bay=a,door=ajar t=350");

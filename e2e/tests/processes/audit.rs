@@ -79,7 +79,7 @@ fn each_change_is_recorded_with_its_object() {
     member.run();
     check(&member, &definitions());
     member.write("m v=1").expect("accepted");
-    until("the alert is on", || member.json("/alerts/topics/t/events/db1"));
+    until("the alert is firing", || member.json("/alerts/topics/t/events/db1"));
     let silence = json!({"task": "mem", "end": "2200-01-01T00:00:00Z"});
     let user = json!({"name": "ann", "password": "SECRET", "permissions": ["api"]});
     let password = json!({"set": {"password": "SECRET"}});

@@ -186,7 +186,7 @@ fn acting(members: &[Member]) -> usize {
         let handled = counts("kapacitor_alert_primary_handled_total")?;
         let pending = counts("kapacitor_alert_pending")?;
         let known = raised.iter().all(|n| *n > 0.0) && pending.iter().all(|n| *n == 0.0);
-        let actor = handled.iter().position(|n| *n > 0.0).filter(|_| known);
+        let actor = if known { handled.iter().position(|n| *n > 0.0) } else { None };
         actor.ok_or_else(|| format!("raised {raised:?}, handled {handled:?}, pending {pending:?}"))
     })
 }

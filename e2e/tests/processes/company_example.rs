@@ -104,7 +104,7 @@ fn a_dead_host_pages_its_team_once_is_acknowledged_and_recovers() {
     let page = "trigger alerts/db-night:alertname=host-down";
     until("the team is paged", || write_and_expect(web, &["#db", page]));
     let levels = members[1].events("alerts").expect("a topic");
-    assert_eq!(levels["postgresql-down/db1:main"], "CRITICAL", "the symptom is on");
+    assert_eq!(levels["postgresql-down/db1:main"], "CRITICAL", "the symptom is firing");
     let said = members[2].cli(&["ack", "host-down/db1"]);
     assert_eq!(said.code, Some(0), "{said:?}");
     holds(ESCALATION + WAIT / 2, "nothing escalates", || write_and_expect(web, &["#db", page]));

@@ -25,8 +25,8 @@ struct Told {
     events: Mutex<BTreeMap<String, String>>,
 }
 
-fn lock<T>(of: &Mutex<T>) -> std::sync::MutexGuard<'_, T> {
-    of.lock().unwrap_or_else(PoisonError::into_inner)
+fn lock<T>(mutex: &Mutex<T>) -> std::sync::MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// Puts three kinds of load on the member until it dies.
@@ -72,8 +72,8 @@ fn load(member: &Member, round: u64, told: &Told, stop: &AtomicBool) {
     });
 }
 
-fn ids(list: &Json, of: &str) -> BTreeSet<String> {
-    let all = list[of].as_array().into_iter().flatten();
+fn ids(list: &Json, key: &str) -> BTreeSet<String> {
+    let all = list[key].as_array().into_iter().flatten();
     all.map(|one| one["id"].as_str().unwrap_or("?").to_owned()).collect()
 }
 

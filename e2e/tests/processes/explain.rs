@@ -134,7 +134,7 @@ fn the_id_of_an_alert_tells_why_someone_was_paged() {
             is_named.then_some(()).ok_or(format!("{said:?}"))
         });
     };
-    for task in ["spike", "muted", "taken", "limit"] {
+    for task in ["spike", "muted", "acked", "limit"] {
         member.define(task, &rule(task, 80));
         write(task, 70);
         explains(&member, task, "host=db1", "within-limit", "false for v=70");
@@ -157,20 +157,20 @@ fn the_id_of_an_alert_tells_why_someone_was_paged() {
     member.cli(&["silence", "end", silence["id"].as_str().expect("an id")]);
     says("muted", r#"("disks") ran out at"#);
 
-    write("taken", 85);
-    says("taken", "Firing: WARNING");
-    member.send("POST", "/acknowledgements", &json!({"task": "taken"})).expect("acknowledged");
+    write("acked", 85);
+    says("acked", "Firing: WARNING");
+    member.send("POST", "/acknowledgements", &json!({"task": "acked"})).expect("acknowledged");
     // The start of an incident is named only if it lies in an earlier second than the rise.
     let second = || SystemTime::UNIX_EPOCH.elapsed().expect("after 1970").as_secs();
     let acknowledged = second();
     until("the next second begins", || (second() > acknowledged).then_some(()).ok_or("not yet"));
-    write("taken", 99);
+    write("acked", 99);
     until("the acknowledgement is deleted", || {
         let all = member.json("/acknowledgements")?;
         (all["acknowledgements"] == json!([])).then_some(()).ok_or(all.to_string())
     });
-    says("taken", "as WARNING, but then rose to CRITICAL");
-    says("taken", "in an incident that began at");
+    says("acked", "as WARNING, but then rose to CRITICAL");
+    says("acked", "in an incident that began at");
 
     member.send("PATCH", "/tasks/limit", &json!({"script": rule("limit", 60)})).expect("changed");
     member.send("POST", "/tasks/limit/reload", &json!({})).expect("reloaded");

@@ -119,11 +119,11 @@ fn without_own_parts(mut shown: Json) -> Json {
 }
 
 fn difference(a: &Json, b: &Json) -> String {
-    let of = |json: &Json| -> Vec<String> {
+    let events = |json: &Json| -> Vec<String> {
         json["events"].as_array().into_iter().flatten().map(ToString::to_string).collect()
     };
-    let a = of(a);
-    let b = of(b);
+    let a = events(a);
+    let b = events(b);
     let first = a.iter().zip(&b).find(|(a, b)| a != b);
     format!("{} events against {}; first difference {first:?}", a.len(), b.len())
 }

@@ -49,7 +49,7 @@ fn alerts_fire_in_the_same_minutes_as_with_promtool() {
              .message('{{{{ .Group }}}}; minute {{{{ .Fields.n }}}}').for({hold}).keepFor({keep})"
         );
         let script = write("rule.tick", script);
-        let of_host = |(host, values): (usize, &Vec<u64>)| {
+        let host_changes = |(host, values): (usize, &Vec<u64>)| {
             let line = |(n, value)| format!("m,host={host} v={value},n={n}i at {n}m");
             let points: Vec<_> = values.iter().enumerate().map(line).collect();
             // This test expects no alerts, so its output lists them all.
@@ -57,7 +57,7 @@ fn alerts_fire_in_the_same_minutes_as_with_promtool() {
             let said = run("kapacitor", &["test", &write("rule.test.yaml", test.to_string())]);
             changes(&said.out, host)
         };
-        let changes: Vec<_> = series.iter().enumerate().map(of_host).collect();
+        let changes: Vec<_> = series.iter().enumerate().map(host_changes).collect();
         assert!(changes.concat().len() > HOSTS, "{changes:?}");
 
         let input = series.iter().enumerate().map(|(host, values)| {
@@ -65,9 +65,10 @@ fn alerts_fire_in_the_same_minutes_as_with_promtool() {
             json!({"series": format!("m{{host='{host}'}}"), "values": values.join(" ")})
         });
         let expected = (0..MINUTES).map(|minute| {
-            let is_on = |host: &usize| changes[*host].partition_point(|at| *at <= minute) % 2 == 1;
+            let is_firing =
+                |host: &usize| changes[*host].partition_point(|at| *at <= minute) % 2 == 1;
             let alert = |host: usize| json!({"exp_labels": {"host": host.to_string()}});
-            let alerts: Vec<_> = (0..HOSTS).filter(is_on).map(alert).collect();
+            let alerts: Vec<_> = (0..HOSTS).filter(is_firing).map(alert).collect();
             json!({"eval_time": format!("{minute}m"), "alertname": "a", "exp_alerts": alerts})
         });
         let rule = json!({"alert": "a", "expr": "m > 0", "for": hold, "keep_firing_for": keep});

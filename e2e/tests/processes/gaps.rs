@@ -19,7 +19,7 @@ const CPU: &str = "stream|from().measurement('cpu').groupBy('host')";
 
 /// When each host was busy, in seconds ago.
 const BUSY: [(&str, Range<u64>); 4] =
-    [("on", 0..2400), ("due", 0..601), ("brief", 180..540), ("over", 2400..3720)];
+    [("firing", 0..2400), ("due", 0..601), ("brief", 180..540), ("over", 2400..3720)];
 
 // Rules that go between `CPU` and `EVENT`.
 const HOUR: &str = r#"|window().period(1h).every(10s).align()|mean('v')
@@ -34,7 +34,7 @@ const EVENT: &str =
     r#".id('{{ .TaskName }} {{ index .Tags "host" }}').stateChangesOnly().topic('pages')"#;
 
 #[test]
-fn a_new_task_is_right_at_once_and_sends_only_the_alerts_that_are_on() {
+fn a_new_task_is_right_at_once_and_sends_only_the_firing_alerts() {
     let site = Site::start(&[]);
     site.influxd.query("CREATE DATABASE sums");
     let sum = "|window().period(1h).every(10s).align()|sum('n')\
@@ -42,11 +42,11 @@ fn a_new_task_is_right_at_once_and_sends_only_the_alerts_that_are_on() {
     site.member.define("sum", &format!("{CPU}{sum}"));
     site.define("hour", HOUR);
     site.define("minutes", MINUTES);
-    let on = [("hour on", "CRITICAL"), ("minutes on", "CRITICAL")];
-    site.sends(&[&on[..], &[("minutes due", "WARNING")]].concat());
+    let firing = [("hour firing", "CRITICAL"), ("minutes firing", "CRITICAL")];
+    site.sends(&[&firing[..], &[("minutes due", "WARNING")]].concat());
 
     site.influxd.write("telegraf", &history(site.end, 0..1));
-    site.sends(&[&on[..], &[("minutes due", "WARNING CRITICAL")]].concat());
+    site.sends(&[&firing[..], &[("minutes due", "WARNING CRITICAL")]].concat());
     let ask = |query: &str| site.influxd.query(query)["results"][0]["series"][0]["values"].clone();
     let sums = until("the first live point of each host has caused a sum", || {
         let sums = ask("SELECT sum FROM sums.autogen.sums");
@@ -62,7 +62,7 @@ fn new_tasks_share_their_reads() {
     let site = Site::start(&[]);
     let ids = (0..50).map(|n| format!("hour{n}"));
     ids.clone().for_each(|id| site.define(&id, HOUR));
-    site.sends(&ids.map(|id| (format!("{id} on"), "CRITICAL")).collect::<Vec<_>>());
+    site.sends(&ids.map(|id| (format!("{id} firing"), "CRITICAL")).collect::<Vec<_>>());
     let reads = site.influxd.reads();
     assert!((1..=15).contains(&reads), "50 tasks have caused {reads} reads");
 }
@@ -170,7 +170,7 @@ fn a_point_from_the_future_does_not_hide_a_dropped_subscription() {
     site.influxd.write("telegraf", "cpu,host=missed v=3,n=1i");
     // Hosts that were busy in the minute before the task are found, too. The incident of `brief`
     // was over by then.
-    let found = ["levels missed", "levels on", "levels due"].map(|id| (id, "CRITICAL"));
+    let found = ["levels missed", "levels firing", "levels due"].map(|id| (id, "CRITICAL"));
     site.sends(&[&found[..], &[("levels ahead", "INFO")]].concat());
 }
 

@@ -30,8 +30,7 @@ fn member() -> Member {
 fn ask(to: SocketAddr, login: &str, line: &str, body: &str) -> Answer {
     let (method, path) = line.split_once(' ').expect("a method and a path");
     let basic = format!("Basic {}", STANDARD.encode(login));
-    let headers: Vec<_> =
-        [("Authorization", &*basic)].into_iter().filter(|_| !login.is_empty()).collect();
+    let headers = if login.is_empty() { Vec::new() } else { vec![("Authorization", &*basic)] };
     http::request(to, method, &path.replace("/v1", "/kapacitor/v1"), &headers, body.as_bytes())
         .expect("it responds")
 }

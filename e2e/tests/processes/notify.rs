@@ -100,7 +100,7 @@ fn an_alert_escalates_over_a_kill_of_all_members_unless_it_is_acknowledged() {
     prints(&members[1], &["history", "-alert", "a"], "waiting: escalates at");
     prints(&members[1], &["show-topic", "alerts"], "b is CRITICAL");
     assert_eq!(members[1].cli(&["ack", "-comment", "on my way", "b"]).code, Some(0));
-    assert!(members[1].cli(&["ack", "c"]).err.contains("no alert that is on matches alert=c"));
+    assert!(members[1].cli(&["ack", "c"]).err.contains("no firing alert matches alert=c"));
     prints(&members[2], &["ack"], "on my way");
     prints(&members[2], &["list", "alerts", "-tag", "host=b"], "acknowledged by");
     prints(&members[2], &["history", "-alert", "b"], "so it does not escalate");

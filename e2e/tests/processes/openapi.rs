@@ -32,7 +32,7 @@ struct Operation<'a> {
     method: String,
     path: &'a str,
     /// The path's entry, and that of the method in it.
-    of_path: &'a Json,
+    path_item: &'a Json,
     own: &'a Json,
 }
 
@@ -115,10 +115,10 @@ impl Description {
 
     fn operations(&self) -> BTreeMap<&str, Operation<'_>> {
         let mut all = BTreeMap::new();
-        for (path, of_path) in entries(&self.0["paths"]) {
-            for (method, own) in entries(of_path).filter(|(key, _)| *key != "parameters") {
+        for (path, path_item) in entries(&self.0["paths"]) {
+            for (method, own) in entries(path_item).filter(|(key, _)| *key != "parameters") {
                 let name = own["operationId"].as_str().expect("an operationId");
-                let operation = Operation { method: method.to_uppercase(), path, of_path, own };
+                let operation = Operation { method: method.to_uppercase(), path, path_item, own };
                 assert!(all.insert(name, operation).is_none(), "{name} is used twice");
             }
         }
@@ -151,7 +151,7 @@ impl Description {
             http::request(member.http(), method, &target, &headers, &body).expect(&place);
 
         let place = format!("{place}: response {}", response.status);
-        let error = own["responses"].get("default").filter(|_| response.status >= 400);
+        let error = if response.status >= 400 { own["responses"].get("default") } else { None };
         let described = own["responses"].get(response.status.to_string()).or(error).expect(&place);
         if let Some((kind, content)) = entries(&self.resolve(described)["content"]).next() {
             let sent = response.header("content-type").unwrap_or_default();
@@ -170,7 +170,7 @@ impl Description {
         let mut path = operation.path.to_owned();
         let mut query = Vec::new();
         let all =
-            items(&operation.of_path["parameters"]).chain(items(&operation.own["parameters"]));
+            items(&operation.path_item["parameters"]).chain(items(&operation.own["parameters"]));
         for parameter in all.map(|parameter| self.resolve(parameter)) {
             let name = text(&parameter["name"]);
             let example = parameter.get("example").map(|example| {

@@ -198,8 +198,8 @@ fn in_a_cluster_each_alert_of_a_replay_comes_once() {
     assert_eq!(said.code, Some(0), "{}", said.err);
     receiver.wait_for(6);
     all_received(&receiver, &members);
-    let of = |path: &str| receiver.received().iter().filter(|r| r.path == path).count();
-    assert_eq!((of("/topic"), of("/script")), (3, 3));
+    let count_at = |path: &str| receiver.received().iter().filter(|r| r.path == path).count();
+    assert_eq!((count_at("/topic"), count_at("/script")), (3, 3));
 }
 
 #[test]

@@ -134,7 +134,7 @@ fn points_between_a_disable_and_an_enable_are_handled() {
 }
 
 #[test]
-fn a_reloaded_task_keeps_its_alerts_on_until_it_has_seen_enough() {
+fn a_reloaded_task_keeps_its_alerts_firing_until_it_has_seen_enough() {
     let member = Member::start();
     let trial = Trial::begin(vec![member], &each(&RESTARTS, &[Way::Define]));
     let member = &trial.members[0];
@@ -146,7 +146,7 @@ fn a_reloaded_task_keeps_its_alerts_on_until_it_has_seen_enough() {
 }
 
 #[test]
-fn an_imported_task_keeps_its_alerts_on_until_it_has_seen_enough() {
+fn an_imported_task_keeps_its_alerts_firing_until_it_has_seen_enough() {
     let old = stand_in_for_the_original();
     let new = Member::start();
     let mut trial = Trial::begin(vec![old], &each(&RESTARTS, &[Way::Define]));

@@ -113,8 +113,8 @@ fn tests_share_the_build_of_the_programs() {
         let tree = cargo(&format!("tree --offline --prefix=none --format={{p}}:{{f}} -e={edges}"));
         tree.lines().map(|line| line.trim_end_matches(" (*)").to_owned()).collect()
     };
-    let (of_programs, of_tests) = (libraries("no-dev"), libraries("normal,build,dev"));
-    let changed: Vec<_> = of_programs.difference(&of_tests).collect();
+    let (program_libraries, test_libraries) = (libraries("no-dev"), libraries("normal,build,dev"));
+    let changed: Vec<_> = program_libraries.difference(&test_libraries).collect();
     assert!(changed.is_empty(), "tests add features to {changed:?}: name them in e2e/Cargo.toml");
 }
 

@@ -1,3 +1,4 @@
+# yaml-language-server: $schema=../../../schemas/handler.json
 id: db-night
 topic: alerts
 kind: pagerduty2

@@ -1,3 +1,4 @@
+# yaml-language-server: $schema=../../../schemas/handler.json
 id: rest
 topic: alerts
 kind: slack

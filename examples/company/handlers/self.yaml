@@ -1,3 +1,4 @@
+# yaml-language-server: $schema=../../../schemas/handler.json
 id: self
 topic: kapacitor
 kind: smtp

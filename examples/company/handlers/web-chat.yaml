@@ -1,3 +1,4 @@
+# yaml-language-server: $schema=../../../schemas/handler.json
 id: web-chat
 topic: alerts
 kind: slack

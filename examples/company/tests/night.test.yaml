@@ -1,3 +1,4 @@
+# yaml-language-server: $schema=../../../schemas/test.json
 script: ../templates/host-down.tick
 handlers: [../handlers]
 start: 2027-01-04T02:00:00Z

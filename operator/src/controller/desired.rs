@@ -90,6 +90,11 @@ pub enum Invalid {
 
 impl Desired {
     /// Validates `resource`. `image` is the default image.
+    ///
+    /// # Errors
+    /// If `extraConfig` is not TOML, the spec sets something that the operator owns, or the pod
+    /// template is invalid. [`Invalid::Unsafe`] if the pods could reach the node, unless
+    /// `allow_unsafe_pods`.
     pub fn from_resource(
         resource: &KapacitorCluster,
         image: &str,

@@ -83,11 +83,11 @@ impl Snapshot {
         )
     }
 
-    /// True if each remaining pod is lost, or was told to stop at least `patience` ago.
-    pub(super) fn has_waited_for_pods(&self, patience: Duration) -> bool {
+    /// True if each remaining pod is lost, or was told to stop at least `timeout` ago.
+    pub(super) fn has_waited_for_pods(&self, timeout: Duration) -> bool {
         self.pods.values().all(|pod| {
             let waited = pod.termination.and_then(|stop| Duration::try_from(stop.elapsed).ok());
-            pod.is_lost() || waited.is_some_and(|waited| waited >= patience)
+            pod.is_lost() || waited.is_some_and(|waited| waited >= timeout)
         })
     }
 

@@ -30,6 +30,9 @@ pub(super) fn next_event(
     // An update that was paused has not finished.
     let is_done = snapshot.check_progress().is_ok()
         && snapshot.pods.values().all(|pod| pod.revision.as_ref() == Some(revision));
-    announced.take_if(|_| is_done)?;
+    if !is_done || announced.is_none() {
+        return None;
+    }
+    *announced = None;
     Some(("UpdateFinished", format!("all pods have revision {revision}")))
 }

@@ -79,7 +79,7 @@ pub(super) fn next(
 
     let phase = outcome.reason.phase();
     let reason = format!("{:?}", outcome.reason);
-    let of_phase = |type_, wanted| {
+    let phase_condition = |type_, wanted| {
         let message = if phase == wanted { &*outcome.message } else { "" };
         condition(type_, Some(phase == wanted), &reason, message)
     };
@@ -96,8 +96,8 @@ pub(super) fn next(
     };
     let conditions = vec![
         condition("Ready", is_ready, &reason, &outcome.message),
-        of_phase("Reconciling", Phase::Reconciling),
-        of_phase("Stalled", Phase::Stalled),
+        phase_condition("Reconciling", Phase::Reconciling),
+        phase_condition("Stalled", Phase::Stalled),
         condition("Available", Some(is_available), available, ""),
         problem_free,
         match failures.first().map(|failure| &*failure.message) {

@@ -62,7 +62,7 @@ fn has_left(cluster: &KapacitorCluster, influxdb: &InfluxdbStatus) -> bool {
 }
 
 /// How long the cleanup in an InfluxDB may take.
-fn patience(influxdb: &InfluxdbStatus) -> Duration {
+fn cleanup_timeout(influxdb: &InfluxdbStatus) -> Duration {
     match influxdb.cleanup.policy {
         CleanupPolicy::Required => Duration::MAX,
         _ => influxdb.cleanup.deadline.time().unwrap_or_default(),
@@ -73,13 +73,13 @@ fn patience(influxdb: &InfluxdbStatus) -> Duration {
 pub(super) struct CleanupFailure {
     pub(super) message: String,
     /// How long to wait for it, if the resource is deleted or it has left the spec.
-    patience: Duration,
+    timeout: Duration,
 }
 
 impl CleanupFailure {
     fn is_hopeless(&self, since: &Time) -> bool {
         let waited = Timestamp::now().duration_since(since.0).try_into().unwrap_or(Duration::ZERO);
-        waited >= self.patience
+        waited >= self.timeout
     }
 }
 
@@ -95,7 +95,7 @@ impl Reconciler<'_> {
         if self.cluster.metadata.deletion_timestamp.is_none() {
             return snapshot.replicas == 0 && snapshot.pods.is_empty();
         }
-        let shortest = influxdbs(&self.cluster).map(|influxdb| patience(&influxdb)).min();
+        let shortest = influxdbs(&self.cluster).map(|influxdb| cleanup_timeout(&influxdb)).min();
         snapshot.has_waited_for_pods(shortest.unwrap_or_default())
     }
 
@@ -137,8 +137,10 @@ impl Reconciler<'_> {
         }
         if failures.is_empty() {
             members.retain(|member| !(member.state == MemberState::Removed && is_due(member)));
-            for member in members.iter_mut().filter(|_| is_stopped) {
-                member.state = MemberState::Stopped;
+            if is_stopped {
+                for member in members {
+                    member.state = MemberState::Stopped;
+                }
             }
         }
     }
@@ -180,21 +182,21 @@ impl Reconciler<'_> {
         }
         let names: BTreeSet<String> =
             members.iter().map(|member| name::subscription(&member.member_id)).collect();
-        let failure = |error: String, patience| {
+        let failure = |error: String, timeout| {
             let message =
                 format!("cannot drop subscriptions in InfluxDB {}: {error}", influxdb.name);
-            CleanupFailure { message, patience }
+            CleanupFailure { message, timeout }
         };
-        let patience = patience(influxdb);
+        let timeout = cleanup_timeout(influxdb);
         let read = self.remember_login(influxdb).await;
         let cached = self.memory.logins.lock().get(&influxdb.urls).cloned();
         let settings = read.or_else(|error| cached.ok_or(error)).map_err(|error| {
             // A missing Secret is not waited for.
             let is_missing = error.reason == Reason::MissingDependency;
-            failure(error.message, if is_missing { Duration::ZERO } else { patience })
+            failure(error.message, if is_missing { Duration::ZERO } else { timeout })
         })?;
         let dropped = drop_named(settings, &names, &self.context.metrics.subscriptions_dropped);
-        dropped.await.map_err(|error| failure(error.to_string(), patience))
+        dropped.await.map_err(|error| failure(error.to_string(), timeout))
     }
 
     /// Removes the finalizer, unless an InfluxDB is still worth waiting for.

@@ -31,10 +31,10 @@ impl Reconciler<'_> {
         for claim in claims.map_err(failed_to("list volume claims"))? {
             let name = claim.name_any();
             let ordinal = name.strip_prefix("data-").and_then(|pod| self.names.ordinal(pod));
-            let Some(ordinal) = ordinal.filter(|_| claim.metadata.deletion_timestamp.is_none())
-            else {
+            let Some(ordinal) = ordinal else { continue };
+            if claim.metadata.deletion_timestamp.is_some() {
                 continue;
-            };
+            }
             if snapshot.replicas > 0 && ordinal >= snapshot.replicas {
                 if storage.when_scaled == ClaimPolicy::Delete {
                     self.delete::<PersistentVolumeClaim>(&name, claim.uid()).await?;

@@ -229,7 +229,7 @@ fn notify_schema(generator: &mut SchemaGenerator) -> Schema {
         (
             "repeat",
             &duration,
-            "Time after which an alert that is on and not acknowledged is sent again, such as 4h.",
+            "Time after which an alert that is firing and not acknowledged is sent again, such as 4h.",
         ),
         (
             "after",

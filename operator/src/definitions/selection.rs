@@ -171,8 +171,10 @@ impl Selection {
 
     /// The only InfluxDB that the tasks of another namespace may query and write to.
     fn influxdb(&self, namespace: &str) -> Option<String> {
-        let name = self.influxdbs.get(namespace).or(self.influxdbs.get("*"));
-        name.filter(|_| namespace != self.namespace).cloned()
+        if namespace == self.namespace {
+            return None;
+        }
+        self.influxdbs.get(namespace).or(self.influxdbs.get("*")).cloned()
     }
 
     fn prefix(&self, namespace: &str) -> String {
@@ -237,7 +239,8 @@ impl Selection {
                 .into_iter()
                 .chain([definition])
                 .all(|definition| definition.checked.get().is_some());
-            let influxdb = self.influxdb(namespace).filter(|_| kind == DefinitionKind::Task);
+            let influxdb =
+                if kind == DefinitionKind::Task { self.influxdb(namespace) } else { None };
             // A task must also be sent again when its template or its InfluxDB changes.
             let mut revision = definition.revision();
             revision.extend(found.map(|template| template.revision()));
@@ -267,7 +270,7 @@ impl Selection {
         let unchecked = || DefinitionReason::Pending.because("waiting to be checked");
         let needs = definition.checked.get().ok_or_else(unchecked)?.as_ref();
         let needs = needs.map_err(|mistake| DefinitionReason::InvalidSpec.because(mistake))?;
-        let mut of_script = needs;
+        let mut script_needs = needs;
         if let Some(name) = template_name {
             let waiting = |why| {
                 DefinitionReason::MissingDependency
@@ -275,11 +278,11 @@ impl Selection {
             };
             let template = template.ok_or_else(|| waiting("does not exist, or is not selected"))?;
             let checked = template.checked.get().ok_or_else(unchecked)?;
-            of_script = checked.as_ref().map_err(|_| waiting("is invalid"))?;
+            script_needs = checked.as_ref().map_err(|_| waiting("is invalid"))?;
         }
         let namespace = &definition.namespace;
-        let mut databases = needs.databases.iter().chain(&of_script.databases);
-        match databases.find(|database| of_script.is_stream && !self.may_stream(namespace, database)) {
+        let mut databases = needs.databases.iter().chain(&script_needs.databases);
+        match databases.find(|database| script_needs.is_stream && !self.may_stream(namespace, database)) {
             None => Ok(()),
             Some(database) => Err(DefinitionReason::Forbidden.because(format!(
                 "namespace {namespace} may not read database {database:?}: add it to spec.namespaceDatabases of the cluster"

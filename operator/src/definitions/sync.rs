@@ -33,7 +33,7 @@ const POLL: Duration = Duration::from_secs(5);
 const IDLE: Duration = Duration::from_mins(1);
 /// Time for a change to reach all members, before the status reports the delay or the change is
 /// sent again. Also the time for which a cluster may fail to respond before the status reports it.
-const PATIENCE: Duration = Duration::from_secs(10);
+const GRACE_PERIOD: Duration = Duration::from_secs(10);
 /// Secrets are read again after this time. The operator has no right to watch them.
 const SECRET_TTL: Duration = Duration::from_secs(9);
 const MAX_SECRET_BYTES: usize = 16 << 10;
@@ -126,7 +126,7 @@ impl ClusterSync {
         // status of every resource.
         if result.is_ok() {
             self.last_response = Some(Instant::now());
-        } else if self.last_response.is_some_and(|at| at.elapsed() < PATIENCE) {
+        } else if self.last_response.is_some_and(|at| at.elapsed() < GRACE_PERIOD) {
             return (None, POLL / 5);
         }
 
@@ -179,7 +179,7 @@ impl ClusterSync {
             // A recent change may still be spreading, or was rejected. Neither is worth sending
             // again at once.
             let is_recent =
-                self.attempt(entry).is_some_and(|attempt| attempt.at.elapsed() < PATIENCE);
+                self.attempt(entry).is_some_and(|attempt| attempt.at.elapsed() < GRACE_PERIOD);
             entry.obstacle.is_none() && !is_recent && current(entry, &inventories[0]).is_none()
         });
         if obsolete.is_empty() && outdated.is_empty() {
@@ -242,7 +242,7 @@ impl ClusterSync {
             Some(Attempt { rejection: Some(rejection), .. }) => {
                 Some(with_counts(rejection, entry, inventories))
             }
-            Some(attempt) if attempt.at.elapsed() < PATIENCE => None,
+            Some(attempt) if attempt.at.elapsed() < GRACE_PERIOD => None,
             _ => Some(verdict),
         }
     }

@@ -117,13 +117,13 @@ fn mistakes_name_their_field_and_position() {
         valid
         valid
         spec.notify: publish and aggregate send nothing; put it on the handlers of the topic that they lead to
-        spec.kind: unsupported action kind "slak"
+        spec.kind: unsupported action kind "slak": did you mean slack?
         spec.match: invalid match expression: parser: unexpected EOF line 1 char 10 in "level() >". expected: "number","string","duration","identifier","TRUE","FALSE","==","(","-","!"
         valid
         spec.match: invalid matcher `team` at column 5: expected one of =, !=, =~ and !~
         spec.match must be a list such as [team=db, level=CRITICAL], or a lambda
         spec.options.url has ${NAME}, which is not filled in here: use secretKeyRef
-        spec.options: failed to decode options into *slack.HandlerConfig: unknown option "uri" (known: workspace, channel, username, icon-emoji, url, token)
+        spec.options: failed to decode options into *slack.HandlerConfig: unknown option "uri": did you mean url?
         valid
         spec.options.url: invalid secretKeyRef: expected {name: NAME, key: KEY}
     "#]].assert_eq(&cases.map(check).concat());

@@ -85,7 +85,7 @@ impl Topics {
     }
 
     /// The alerts that are not OK in all topics, open or closed, in no particular order.
-    pub fn alerts_on(&self) -> impl Iterator<Item = CurrentAlert> {
+    pub fn firing_alerts(&self) -> impl Iterator<Item = CurrentAlert> {
         let topics = self.open.iter().chain(&self.closed);
         topics.filter(|(_, topic)| topic.level() > Level::Ok).flat_map(|(name, topic)| {
             let states = topic.states.iter().filter(|(_, entry)| entry.level() > Level::Ok);

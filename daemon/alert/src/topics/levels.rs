@@ -10,7 +10,7 @@ use rustc_hash::FxHashMap;
 use super::{Entry, Topics};
 use crate::{Body, Level, Source};
 
-/// The alerts that were on at one moment, by the node that raised them.
+/// The alerts that were firing at one moment, by the node that raised them.
 #[derive(Debug, Default)]
 pub struct TopicLevels {
     by_source: FxHashMap<Source, Vec<NodeLevels>>,
@@ -31,7 +31,7 @@ struct NodeLevels {
     alerts: Vec<(Range<usize>, Range<usize>, Level)>,
 }
 
-/// An alert that is on in one topic.
+/// An alert that is firing in one topic.
 #[derive(Debug)]
 pub struct TopicLevel<'a> {
     pub id: &'a str,
@@ -82,18 +82,18 @@ impl Topics {
         let mut levels = TopicLevels::default();
         for (name, topic) in self.open.iter().filter(|(_, topic)| topic.level() > Level::Ok) {
             // This pass does nothing else, so the processor can wait for many events at once.
-            let on = topic.states.iter().filter(|(_, entry)| entry.level() > Level::Ok);
-            let on = on.map(|(id, entry)| {
+            let firing = topic.states.iter().filter(|(_, entry)| entry.level() > Level::Ok);
+            let firing = firing.map(|(id, entry)| {
                 let (source, group) = match entry {
                     Entry::Event(event) => (&event.body.source, &event.body.data.group),
                     Entry::Restored(state) => (&state.origin.source, &state.origin.group),
                 };
                 (source, TopicLevel { id, group, level: entry.level() })
             });
-            let on: Vec<_> = on.collect();
+            let firing: Vec<_> = firing.collect();
 
             let mut by_source = FxHashMap::default();
-            for (source, TopicLevel { id, group, level }) in on {
+            for (source, TopicLevel { id, group, level }) in firing {
                 let node = by_source.entry(source).or_insert_with(|| NodeLevels::new(name));
                 let alert = (node.add_text(id), node.add_text(group), level);
                 node.alerts.push(alert);

@@ -30,7 +30,7 @@ use crate::App;
 use crate::status::history;
 
 /// The least time that a replay may take.
-pub(super) const PATIENCE: std::time::Duration = std::time::Duration::from_secs(20);
+pub(super) const MIN_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(20);
 
 /// How far back the last change of an alert is looked for, and among how many.
 const HISTORY: Duration = Duration::from_secs(7 * 24 * 3_600);
@@ -49,7 +49,7 @@ pub(super) async fn explain(
     paths: &[AlertPath],
     at: Time,
 ) -> ExplainResult<Explanation> {
-    let replayed = timeout(inquiry.patience(), replay(inquiry, paths, at)).await;
+    let replayed = timeout(inquiry.time_limit(), replay(inquiry, paths, at)).await;
     let Replay { samples, results, start } =
         replayed.unwrap_or_else(|_| Err(TOO_SLOW.to_owned())).map_err(ExplainError::Replay)?;
     let outline = inquiry.plan.outline();
@@ -80,7 +80,7 @@ pub(super) async fn explain(
 
 async fn replay(inquiry: &Inquiry<'_>, paths: &[AlertPath], at: Time) -> Result<Replay, String> {
     let _turn = REPLAYS.acquire().await;
-    let copy = block_in_place(|| TaskCopy::for_replay(inquiry, inquiry.patience()))?;
+    let copy = block_in_place(|| TaskCopy::for_replay(inquiry, inquiry.time_limit()))?;
     let keep = paths.iter().filter_map(|path| path.options.keep).max().unwrap_or_default();
     let lookback = Duration(copy.lookback().0.saturating_add(keep.min(HISTORY).0));
     let samples = match inquiry.task.kind {
@@ -178,7 +178,7 @@ pub(super) async fn deliveries(
 
     // Only the alert's current level can still be waiting.
     let is_current = incidents.last().map(Incident::last) == events.last();
-    let names: Vec<_> = recorded.keys().filter(|_| is_current).cloned().collect();
+    let names: Vec<_> = if is_current { recorded.keys().cloned().collect() } else { Vec::new() };
     let id = change.id.clone();
     let look = move |member: &Member| -> BTreeMap<_, _> {
         let waits = |name| member.wait_reason(&name, &id).map(|reason| (name, reason));

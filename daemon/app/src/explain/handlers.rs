@@ -54,7 +54,7 @@ pub(super) async fn deliveries(
     let now = clock::now();
     let since = alert.since.min(now).minus(CLOCK_MARGIN);
     let read = recorded(inquiry.app, &inquiry.task.id, &alert.id, alert.level, since..now);
-    timeout(inquiry.patience(), read).await.ok()?
+    timeout(inquiry.time_limit(), read).await.ok()?
 }
 
 /// The deliveries of an alert that has this level at the end of a time range.
@@ -106,7 +106,7 @@ pub(super) fn latest_outcomes(records: impl Iterator<Item = AlertRecord>) -> Del
     deliveries
 }
 
-/// Adds the steps after the alert node, and completes the verdict of an alert that is on.
+/// Adds the steps after the alert node, and completes the verdict of an alert that is firing.
 pub(super) async fn follow(
     inquiry: &Inquiry<'_>,
     story: &mut Story<'_>,
@@ -137,17 +137,17 @@ pub(super) async fn follow(
     let routes =
         inquiry.app.member.look(move |member| routes(member, inline, topic, &body)).await?;
 
-    let is_on = active.alert.level > Level::Ok;
+    let is_firing = active.alert.level > Level::Ok;
     let mut outcomes = Vec::new();
     for route in &routes {
         let name = route.handler.name();
-        let (cause, result) = outcome(route, deliveries.get(&name), is_on);
+        let (cause, result) = outcome(route, deliveries.get(&name), is_firing);
         let subject = if AnonymousTopic::is(&name.topic) {
             name.handler.to_string()
         } else {
             format!("{}/{}", name.topic, name.handler)
         };
-        story.steps.push(Step::new(if is_on { "handler" } else { "then" }, subject, &result));
+        story.steps.push(Step::new(if is_firing { "handler" } else { "then" }, subject, &result));
         outcomes.extend(cause.map(|cause| (cause, format!("{}: {result}", name.handler))));
     }
 
@@ -162,7 +162,7 @@ pub(super) async fn follow(
     }
 
     if outcomes.is_empty() {
-        let start = if is_on { "Not sent" } else { "It will not be sent" };
+        let start = if is_firing { "Not sent" } else { "It will not be sent" };
         sentences.push(match &story.path.options.topic {
             None => format!("{start}: the alert has no topic and no handler."),
             Some(topic) if routes.is_empty() => format!("{start}: topic {topic} has no handler."),
@@ -171,7 +171,7 @@ pub(super) async fn follow(
                 words::tags(&active.alert.origin.alert_tags().to_tags())
             ),
         });
-    } else if is_on {
+    } else if is_firing {
         sentences.extend(
             outcomes.iter().map(|(_, outcome)| words::sentence(&format!("Handler {outcome}"))),
         );
@@ -184,7 +184,7 @@ pub(super) async fn follow(
     Ok(())
 }
 
-/// Points to the last incident, if the alert has been on in the last day.
+/// Points to the last incident, if the alert has been firing in the last day.
 fn last_recovery(inquiry: &Inquiry<'_>, story: &Story<'_>, alerts: &AlertSnapshot) -> Option<Step> {
     let task = &inquiry.task.id;
     let source = Source::for_node(None, task, &story.path.alert.name);
@@ -249,7 +249,11 @@ fn routes(
 
 /// What a handler has done with an alert, or will do. There is no cause if it tells no one of the
 /// alert.
-fn outcome(route: &Route, record: Option<&DeliveryRecord>, is_on: bool) -> (Option<Cause>, String) {
+fn outcome(
+    route: &Route,
+    record: Option<&DeliveryRecord>,
+    is_firing: bool,
+) -> (Option<Cause>, String) {
     let Route { handler, is_matched, waits } = route;
     if let Some((cause, mut result)) = record.and_then(attempt) {
         if let Some(silenced @ WaitReason::Silenced(_)) = waits {
@@ -269,9 +273,9 @@ fn outcome(route: &Route, record: Option<&DeliveryRecord>, is_on: bool) -> (Opti
                 WaitReason::Silenced(_) => Cause::Silenced,
                 WaitReason::OffDuty(_) => Cause::OutsideHours,
                 WaitReason::Acknowledged(_) => Cause::Acknowledged,
-                WaitReason::Taken(..) | WaitReason::Escalation(_) | WaitReason::Recovering => {
-                    Cause::Waiting
-                }
+                WaitReason::LeftToOther(..)
+                | WaitReason::Escalation(_)
+                | WaitReason::Recovering => Cause::Waiting,
                 WaitReason::Wait(_) | WaitReason::Interval(_) | WaitReason::Delivery => {
                     return waiting(format!("waits {reason}"));
                 }
@@ -281,7 +285,7 @@ fn outcome(route: &Route, record: Option<&DeliveryRecord>, is_on: bool) -> (Opti
         _ if handler.action().is_internal() => {
             waiting(format!("adds it to a summary in topic {targets}"))
         }
-        _ if !is_on => waiting(plan_of(handler)),
+        _ if !is_firing => waiting(plan_of(handler)),
         // A handler with `notify` has a reason for as long as its message is still to come.
         (_, Some(DeliveryState::Waiting | DeliveryState::Silenced)) => waiting(
             if handler.policy().is_some() { NOT_KNOWN } else { "about to be sent" }.to_owned(),

@@ -34,7 +34,7 @@ const DELAYS_PER_SPAN: i64 = 4;
 const AFTER_RISE: Duration = Duration::from_secs(900);
 
 /// The least time that a look back may take.
-const PATIENCE: std::time::Duration = std::time::Duration::from_secs(10);
+const MIN_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(10);
 
 const NOT_STORED: &str = "its points are not available from InfluxDB";
 
@@ -163,7 +163,7 @@ pub(super) async fn why_paged(
 
 /// The recorded edits, and what the task itself says about its beginning and its last change.
 fn known_edits(task: Option<&TaskDefinition>, recorded: Vec<RuleEdit>) -> Vec<Edit> {
-    let of_task = task.into_iter().flat_map(|task| {
+    let task_edits = task.into_iter().flat_map(|task| {
         let edit = |kind, at: Time| {
             let author = if at == task.modified { task.modified_by.clone() } else { String::new() };
             Edit { kind, at, author, changes: Vec::new() }
@@ -172,7 +172,7 @@ fn known_edits(task: Option<&TaskDefinition>, recorded: Vec<RuleEdit>) -> Vec<Ed
         let saved = is_unrecorded.then(|| edit(EditKind::Saved, task.modified));
         saved.into_iter().chain([edit(EditKind::Created, task.created)])
     });
-    let mut edits: Vec<_> = of_task.collect();
+    let mut edits: Vec<_> = task_edits.collect();
 
     for RuleEdit { at, author, verb, changes, .. } in recorded {
         let kind = match verb {
@@ -199,7 +199,7 @@ async fn why_not_firing(inquiry: &Inquiry<'_>, story: &mut Story<'_>) {
         && matches!(cause, WithinLimit | NotJudged | WindowNotFull | Pending)
     {
         let read = points::between(inquiry, &point.tags, point.time.minus(SPAN), point.time);
-        let points = timeout(PATIENCE, read).await.ok().and_then(Result::ok).unwrap_or_default();
+        let points = timeout(MIN_TIMEOUT, read).await.ok().and_then(Result::ok).unwrap_or_default();
         let own =
             points.iter().filter(|other| other.name == point.name && other.tags == point.tags);
         let times: Vec<_> = own.map(|other| other.time).collect();
@@ -236,11 +236,11 @@ async fn replay<'a>(
     alert: Option<&Str>,
     times: Range<Time>,
 ) -> Past<'a> {
-    let patience = PATIENCE.max(inquiry.wait);
+    let time_limit = MIN_TIMEOUT.max(inquiry.wait);
     let recorder = Recorder::new(paths, series);
     let played = async {
         let _turn = REPLAYS.acquire().await;
-        let copy = block_in_place(|| TaskCopy::for_replay(inquiry, patience))?;
+        let copy = block_in_place(|| TaskCopy::for_replay(inquiry, time_limit))?;
         let start = times.start.minus(copy.lookback());
         let mut points = Vec::new();
         let mut rows = Vec::new();
@@ -259,8 +259,8 @@ async fn replay<'a>(
         block_in_place(|| copy.watch(series, &points, &rows, times.end, &recorder))?;
         Ok(())
     };
-    let too_slow = |_| Err(format!("the earlier data could not be read within {patience:?}"));
-    let played = timeout(patience, played).await.unwrap_or_else(too_slow);
+    let too_slow = |_| Err(format!("the earlier data could not be read within {time_limit:?}"));
+    let played = timeout(time_limit, played).await.unwrap_or_else(too_slow);
 
     match (played, recorder.path_of(alert)) {
         (Ok(()), Some(path)) => {

@@ -51,7 +51,7 @@ pub(super) async fn latest(inquiry: &Inquiry<'_>) -> Samples {
     };
     let tap = (!inquiry.wait.is_zero()).then(|| listener.connect(inquiry));
     tokio::select! {
-        _ = timeout(inquiry.patience(), ask_influxdb) => {}
+        _ = timeout(inquiry.time_limit(), ask_influxdb) => {}
         () = listener.has_points.notified() => {}
     }
     // Removing the tap waits until the task has got the write that the listener has heard.
@@ -99,7 +99,7 @@ pub(super) async fn before(
 ) -> Result<Vec<Arc<Point>>, String> {
     let tags = shared_tags(&inquiry.plan, &point.tags);
     let read = between(inquiry, &tags, point.time.minus(lookback), end);
-    timeout(inquiry.patience(), read).await.map_err(|_| words::TOO_SLOW)?
+    timeout(inquiry.time_limit(), read).await.map_err(|_| words::TOO_SLOW)?
 }
 
 /// The points with these tags from `start` up to and including `end`, in order of time.
@@ -126,7 +126,7 @@ pub(super) async fn between(
 
 /// The selected tags without those that InfluxDB lacks, because the task has added them.
 pub(super) async fn stored_tags(inquiry: &Inquiry<'_>) -> Tags {
-    let known = timeout(inquiry.patience(), tag_values(inquiry)).await;
+    let known = timeout(inquiry.time_limit(), tag_values(inquiry)).await;
     let known = known.ok().and_then(Result::ok).unwrap_or_default();
     if known.is_empty() {
         return inquiry.selected.clone();
@@ -159,15 +159,17 @@ async fn stored(inquiry: &Inquiry<'_>) -> Result<Stored, String> {
         }
     }
     let known = tag_values(inquiry).await.unwrap_or_default();
-    let unknown = words::unknown_tag(&source_name(inquiry), &inquiry.selected, &known);
-    Ok(Stored::Nothing(unknown.filter(|_| !known.is_empty()).unwrap_or_else(|| {
-        format!(
-            "InfluxDB has no point of {} in the last {}{}",
-            series_name(inquiry),
-            words::length(LONG_AGO),
-            if inquiry.at.is_some() { " before that time" } else { "" }
-        )
-    })))
+    if !known.is_empty()
+        && let Some(unknown) = words::unknown_tag(&source_name(inquiry), &inquiry.selected, &known)
+    {
+        return Ok(Stored::Nothing(unknown));
+    }
+    Ok(Stored::Nothing(format!(
+        "InfluxDB has no point of {} in the last {}{}",
+        series_name(inquiry),
+        words::length(LONG_AGO),
+        if inquiry.at.is_some() { " before that time" } else { "" }
+    )))
 }
 
 async fn read(
@@ -218,12 +220,14 @@ async fn tag_values(inquiry: &Inquiry<'_>) -> Result<TagValues, influx::Error> {
     let mut known = TagValues::new();
     for (Measurements { dbrp, name }, client) in sources(inquiry) {
         let from = name.map(|name| format!(" FROM {}", ident(&name))).unwrap_or_default();
-        let of = format!("ON {}{from}", ident(&dbrp.0));
-        for tag in client.names(&format!("SHOW TAG KEYS {of}")).await? {
+        let scope = format!("ON {}{from}", ident(&dbrp.0));
+        for tag in client.names(&format!("SHOW TAG KEYS {scope}")).await? {
             let values = known.entry(tag.clone()).or_default();
             if inquiry.selected.get(&tag).is_some() {
-                let statement =
-                    format!("SHOW TAG VALUES {of} WITH KEY = {} LIMIT {MAX_COMPARED}", ident(&tag));
+                let statement = format!(
+                    "SHOW TAG VALUES {scope} WITH KEY = {} LIMIT {MAX_COMPARED}",
+                    ident(&tag)
+                );
                 let rows = client
                     .query("", &statement)
                     .await?
@@ -268,8 +272,9 @@ fn not_arrived(inquiry: &Inquiry<'_>, heard: &Heard) -> String {
                 suggest(&dbrp, &dbrps)
             ));
         }
-        let of_dbrp = received.iter().filter(|(db, rp, _)| *db == database && *rp == policy);
-        let names: BTreeSet<_> = of_dbrp.map(|(_, _, name)| name.to_string()).collect();
+        let dbrp_measurements =
+            received.iter().filter(|(db, rp, _)| *db == database && *rp == policy);
+        let names: BTreeSet<_> = dbrp_measurements.map(|(_, _, name)| name.to_string()).collect();
         // Beyond a limit, measurements are counted under an empty name.
         let name = name.filter(|name| !names.contains(&**name) && !names.contains(""))?;
         Some(format!("this member has got no measurement {name:?}: {}", suggest(&name, &names)))

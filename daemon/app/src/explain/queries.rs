@@ -51,7 +51,7 @@ pub(super) async fn latest(inquiry: &Inquiry<'_>) -> ExplainResult<Samples> {
         })
         .collect();
 
-    let deadline = Instant::now() + inquiry.patience();
+    let deadline = Instant::now() + inquiry.time_limit();
     let mut empty = None;
     for (number, (mut past, (node, at))) in queries.into_iter().zip(runs).enumerate() {
         let repeated = past.query_at(at);
@@ -88,7 +88,7 @@ pub(super) async fn latest(inquiry: &Inquiry<'_>) -> ExplainResult<Samples> {
     samples.rows = rows;
 
     if let Some(statement) = empty {
-        let mistake = timeout(inquiry.patience(), wrong_name(inquiry, &statement)).await;
+        let mistake = timeout(inquiry.time_limit(), wrong_name(inquiry, &statement)).await;
         let why = mistake
             .ok()
             .flatten()

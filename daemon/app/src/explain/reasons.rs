@@ -263,6 +263,7 @@ impl fmt::Display for Reason<'_> {
                 time(ack.at),
                 ack.level
             ),
+            // Creating or enabling a task alters no condition: the task found it true already.
             Self::Edited(edit, period) if !edit.may_alter_rule() => write!(
                 f,
                 "When {edit}, {} was already true, since {}{}.",

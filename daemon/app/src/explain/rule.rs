@@ -31,7 +31,7 @@ pub(super) struct Story<'a> {
     /// The id of its alert, if that is firing. For an earlier time, the history decides this.
     pub(super) firing: Option<Str>,
     pub(super) steps: Vec<Step>,
-    /// The answer so far. For an alert that is on, `handlers` completes it.
+    /// The answer so far. For a firing alert, `handlers` completes it.
     pub(super) verdict: Verdict,
 }
 
@@ -219,12 +219,14 @@ impl<'a, 'b> Walk<'a, 'b> {
             }
             GroupState::Ok | GroupState::Active(_) => return,
         };
-        let deadman = self.path.options.deadman.filter(|_| node.kind == "stats");
-        let subject =
-            deadman.map_or(node.kind.to_owned(), |interval| format!("deadman {interval}"));
+        let subject = match self.path.options.deadman {
+            Some(interval) if node.kind == "stats" => format!("deadman {interval}"),
+            _ => node.kind.to_owned(),
+        };
         self.step(node.line, subject, result);
         if let Data::Rows(rows) = &self.sample.data
-            && let Some(last) = rows.batch.points.last().filter(|_| rows.node == node.id)
+            && rows.node == node.id
+            && let Some(last) = rows.batch.points.last()
         {
             self.fields = last.fields.clone();
             let result = format!(
@@ -237,8 +239,10 @@ impl<'a, 'b> Walk<'a, 'b> {
     }
 
     fn filter(&mut self, node: &PathNode, filter: &Condition, trace: &NodeTrace) {
-        let test = trace.test_of(&filter.lambda).filter(|_| filter.text != "TRUE");
-        let Some(test) = test else { return };
+        if filter.text == "TRUE" {
+            return;
+        }
+        let Some(test) = trace.test_of(&filter.lambda) else { return };
         let line = line_of(filter, node);
         let subject = format!("where {}", words::condition(filter));
         // Another part of the same point may have passed.
@@ -272,7 +276,7 @@ impl<'a, 'b> Walk<'a, 'b> {
         let live = self.state.failure.as_ref().filter(|(name, _)| is_unknown && *name == node.name);
         let live = live.map(|(_, error)| error.as_str());
         if let Some(error) = own.or(live) {
-            // The verdict of an alert that is on or pending does not repeat the error.
+            // The verdict of a firing or pending alert does not repeat the error.
             self.step(node.line, node.kind, format!("fails: {error}"));
             self.facts
                 .error
@@ -355,7 +359,9 @@ impl<'a, 'b> Walk<'a, 'b> {
                 format!("keepFor {keep}"),
                 format!("stays {level} until {}", time(until)),
             ));
-        } else if let Some((_, reset)) = options.resets.iter().find(|(of, _)| *of == level) {
+        } else if let Some((_, reset)) =
+            options.resets.iter().find(|(reset_level, _)| *reset_level == level)
+        {
             let subject = format!("{}Reset {}", property(level), words::condition(reset));
             self.step(line_of(reset, node), subject, format!("stays {level} until this is true"));
         }
@@ -365,7 +371,7 @@ impl<'a, 'b> Walk<'a, 'b> {
     /// or of one before it.
     fn trace_of(&mut self, node: &PathNode) -> Option<&'b NodeTrace> {
         self.is_computed &= !self.trace.lacks_past_of(node);
-        self.trace.for_node(node).filter(|_| self.is_computed)
+        if self.is_computed { self.trace.for_node(node) } else { None }
     }
 
     /// The groups of a running node that the series belongs to.

@@ -99,6 +99,6 @@ async fn find_current(app: &App, task: &str, id: &str) -> ExplainResult<Option<S
 
 /// The tags of an alert that its data can have.
 fn series_tags<'a>(tags: impl Iterator<Item = (&'a Str, &'a Str)>) -> Tags {
-    let of_data = tags.filter(|(name, value)| &***name != ALERT_NAME && !value.is_empty());
-    of_data.map(|(name, value)| (name.clone(), value.clone())).collect()
+    let data_tags = tags.filter(|(name, value)| &***name != ALERT_NAME && !value.is_empty());
+    data_tags.map(|(name, value)| (name.clone(), value.clone())).collect()
 }

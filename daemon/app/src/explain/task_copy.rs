@@ -73,21 +73,21 @@ impl Trace {
 
 impl TaskCopy {
     pub(super) fn new(inquiry: &Inquiry<'_>) -> Result<Self, String> {
-        Self::with(inquiry, None, inquiry.patience())
+        Self::with(inquiry, None, inquiry.time_limit())
     }
 
     /// A copy whose `query` nodes make no requests when time passes.
     pub(super) fn for_replay(
         inquiry: &Inquiry<'_>,
-        patience: std::time::Duration,
+        time_limit: std::time::Duration,
     ) -> Result<Self, String> {
-        Self::with(inquiry, Some("explain".into()), patience)
+        Self::with(inquiry, Some("explain".into()), time_limit)
     }
 
     fn with(
         inquiry: &Inquiry<'_>,
         replay: Option<Str>,
-        patience: std::time::Duration,
+        time_limit: std::time::Duration,
     ) -> Result<Self, String> {
         let settings = Settings {
             // The copy gets its points in order.
@@ -100,7 +100,7 @@ impl TaskCopy {
             ..inquiry.settings.clone()
         };
         let unused = Task::start(&inquiry.plan, &settings)?.into();
-        let deadline = Instant::now() + patience;
+        let deadline = Instant::now() + time_limit;
         Ok(Self { plan: inquiry.plan.clone(), settings, unused, deadline })
     }
 

@@ -40,7 +40,7 @@ pub struct AlertSnapshot {
     held: Vec<HeldAlert>,
     /// When the data of an alert stopped, by task and id.
     without_data: BTreeMap<(Str, Str), Time>,
-    /// True if alerts that are on or pending may be missing.
+    /// True if firing or pending alerts may be missing.
     pub is_incomplete: bool,
     pub silences: Vec<Silence>,
     /// The tasks that are disabled on this member.
@@ -53,7 +53,7 @@ pub struct ListedAlert<'a> {
     pub alert: &'a CurrentAlert,
     /// Why the task holds the alert back, if it is in no topic yet.
     pub hold: Option<Hold>,
-    /// The latest end of the active silences that match it, if it is on.
+    /// The latest end of the active silences that match it, if it is firing.
     pub silenced_until: Option<Time>,
     /// True if its task is disabled.
     pub is_disabled: bool,
@@ -63,6 +63,8 @@ pub struct ListedAlert<'a> {
 }
 
 impl Selection {
+    /// # Errors
+    /// [`Gone`] if this member is shutting down.
     pub async fn resolve(app: &App, selector: &Selector) -> Result<Self, Gone> {
         let mut selector = selector.clone();
         let id = selector.alert.clone();
@@ -95,6 +97,9 @@ impl Selection {
 impl AlertSnapshot {
     /// Copies the alerts of all topics. It leaves out the held alerts, for which it would have to
     /// wait for tasks and other members.
+    ///
+    /// # Errors
+    /// [`Gone`] if this member is shutting down.
     pub async fn take(app: &App) -> Result<Self, Gone> {
         let disabled = app.tasks.disabled();
         let look = |member: &Member| {
@@ -103,7 +108,8 @@ impl AlertSnapshot {
             let is_closed = |alert: &CurrentAlert| {
                 disabled.contains(&alert.origin.task) && topics.topic(&alert.topic).is_none()
             };
-            let closed = if disabled.is_empty() { Vec::new() } else { member.alerts_on(is_closed) };
+            let closed =
+                if disabled.is_empty() { Vec::new() } else { member.firing_alerts(is_closed) };
             let mut alerts = closed.into_iter().chain(topics.alerts(Level::Ok));
             Self {
                 now: clock::now(),
@@ -146,7 +152,8 @@ impl AlertSnapshot {
         });
         let mut listed = once_each(alerts.map(|alert| {
             let ends = tests.iter_mut().filter_map(|(end, matches)| matches(alert).then_some(*end));
-            self.list(alert, ends.max().filter(|_| alert.level > Level::Ok))
+            let last_end = ends.max();
+            self.list(alert, if alert.level > Level::Ok { last_end } else { None })
         }));
         listed.retain(|ListedAlert { alert, .. }| {
             alert.level > Level::Ok || self.now.since(alert.since) <= RECENT
@@ -156,7 +163,7 @@ impl AlertSnapshot {
         listed
     }
 
-    /// The alerts that are on and pass a test, worst and newest first. Summaries of `aggregate` are
+    /// The firing alerts that pass a test, worst and newest first. Summaries of `aggregate` are
     /// included.
     pub fn matching(&self, mut matches: impl FnMut(&CurrentAlert) -> bool) -> Vec<ListedAlert<'_>> {
         let found = self.alerts.iter().filter(|alert| matches(alert));
@@ -220,7 +227,7 @@ impl<'a> ListedAlert<'a> {
         }
     }
 
-    /// True if it is on and not silenced.
+    /// True if it is firing and not silenced.
     pub fn is_active(&self) -> bool {
         matches!(self.state(), AlertState::Firing | AlertState::Acknowledged)
     }

@@ -38,6 +38,9 @@ pub struct Checks {
 
 impl Checks {
     /// The check of this member.
+    ///
+    /// # Errors
+    /// [`Gone`] if this member is shutting down.
     pub async fn own(&self, app: &App) -> Result<Json, Gone> {
         let mut last = self.last.lock().await;
         let (at, mut body) = match last.take().filter(|(at, _)| at.elapsed() < CACHE_TTL) {
@@ -51,6 +54,9 @@ impl Checks {
     }
 
     /// Asks another member for its check.
+    ///
+    /// # Errors
+    /// If the member does not answer in time, refuses the question, or sends invalid JSON.
     pub async fn ask_member(&self, app: &App, other: &Callee) -> Result<Json, String> {
         let _asking = self.asking.lock().await;
         let question = Question { about: CHECK.into(), json: "null".into() };

@@ -19,6 +19,9 @@ use crate::App;
 const DEADLINE: Duration = Duration::from_secs(4);
 
 /// Queries all members.
+///
+/// # Errors
+/// [`Gone`] if this member is shutting down. Another member that does not answer is no error.
 pub async fn read(app: &App, query: HistoryQuery) -> Result<History, Gone> {
     let me = app.member_id.to_string();
     let own = app.services.history.read(query.clone(), &me);

@@ -11,6 +11,9 @@ use super::history::{addresses, ask_all, merge};
 use crate::App;
 
 /// Returns the records, and the time since which some member has deleted none.
+///
+/// # Errors
+/// [`Gone`] if this member is shutting down. Another member that does not answer is no error.
 pub async fn read(app: &App, query: IncidentQuery) -> Result<(History, Option<Time>), Gone> {
     let me = app.member_id.to_string();
     let own = app.services.history.read_incidents(query.clone(), &me);

@@ -1,8 +1,8 @@
 //! The cluster's list of problems: everything that keeps alerts from being raised or delivered.
 //!
-//! Each member observes itself ([`observer`]), finds its problems ([`kinds`]) and sends them to the
-//! others ([`share`]). So every member can show the whole list without waiting for another one. One
-//! member turns the list into [`alerts`], and sends the [`heartbeat`].
+//! Each member observes itself (`observer`), finds its problems (`kinds`) and sends them to the
+//! others (`share`). So every member can show the whole list without waiting for another one. One
+//! member turns the list into `alerts`, and sends the `heartbeat`.
 
 pub(super) mod alerts;
 mod clocks;
@@ -52,7 +52,7 @@ const MAX_HALTED: usize = 1000;
 /// Something that keeps alerts from being raised or delivered.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Problem {
-    /// One of [`KINDS`].
+    /// One of `KINDS`.
     pub kind: String,
     /// The affected object, such as `task cpu`.
     pub subject: String,
@@ -106,7 +106,7 @@ struct ProblemList {
     /// The members that are up, with the addresses of their APIs.
     members: BTreeMap<MemberId, Str>,
     me: Option<MemberId>,
-    /// This member's problems, by index in [`KINDS`] and subject. Includes those that are too young
+    /// This member's problems, by index in `KINDS` and subject. Includes those that are too young
     /// to be reported.
     own: BTreeMap<(usize, String), Problem>,
     /// The keys of the problems in `own` that are reported without a delay.
@@ -217,11 +217,11 @@ impl ProblemList {
     fn report(&self) -> Report {
         let mut problems = Vec::new();
         let all: Vec<(usize, &Problem)> = self.lasting().collect();
-        for of_kind in all.chunk_by(|a, b| a.0 == b.0) {
+        for same_kind in all.chunk_by(|a, b| a.0 == b.0) {
             problems
-                .extend(of_kind.iter().take(MAX_PER_KIND).map(|(_, problem)| (*problem).clone()));
-            if let Some((_, next)) = of_kind.get(MAX_PER_KIND) {
-                let more = of_kind.len() - MAX_PER_KIND;
+                .extend(same_kind.iter().take(MAX_PER_KIND).map(|(_, problem)| (*problem).clone()));
+            if let Some((_, next)) = same_kind.get(MAX_PER_KIND) {
+                let more = same_kind.len() - MAX_PER_KIND;
                 problems.push(Problem {
                     subject: String::new(),
                     task: None,

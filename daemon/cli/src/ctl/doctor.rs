@@ -1,5 +1,5 @@
-//! `kapacitorctl doctor`: shows the problems that the members report, runs the health check on each
-//! member, and compares the results.
+//! `doctor`, for both tools: shows the problems that the members report, runs the health check on
+//! each member, and compares the results.
 
 use std::collections::BTreeMap;
 
@@ -121,7 +121,7 @@ async fn run(call: Call) -> CommandResult {
         let scope = "known problems, names, ports, clocks, keys";
         format!("{responded} of {members} members responded; checked: {scope}\n{list}")
     });
-    if findings.is_empty() { Ok(output) } else { Err(Failure::Report(output.out)) }
+    if findings.is_empty() { Ok(output) } else { Err(Failure::TestsFailed(output.out)) }
 }
 
 fn reported(Problem { text, remedy, since, members, .. }: Problem) -> Finding {

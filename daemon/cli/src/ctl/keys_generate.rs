@@ -28,14 +28,14 @@ fn run(call: &Call) -> CommandResult {
     getrandom::fill(&mut key).map_err(|e| format!("failed to get random bytes: {e}"))?;
     let line = BASE64_STANDARD.encode(key) + "\n";
     let Some(path) = call.value("file") else {
-        return Ok(Output { out: line, note: ADVICE.to_owned() });
+        return Ok(Output::new(line, ADVICE.to_owned()));
     };
     let note = match write_if_empty(path, &line) {
         Ok(true) => format!("Wrote a new key to {path}. {ADVICE}"),
         Ok(false) => format!("{path} already exists, and was not changed.\n"),
         Err(error) => return Err(format!("failed to write {path}: {}", file::plain(&error)).into()),
     };
-    Ok(Output { out: String::new(), note })
+    Ok(Output::new(String::new(), note))
 }
 
 /// Returns false if the file has content. A crash or a full disk can leave an empty one behind.

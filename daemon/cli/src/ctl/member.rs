@@ -115,10 +115,10 @@ async fn add(call: Call) -> CommandResult {
 
 async fn invite(call: Call) -> CommandResult {
     let Invitation { rpc_address, code } = call.client()?.invite().await?;
-    Ok(Output {
-        out: format!("kapacitorctl member add {rpc_address} -code {code}\n"),
-        note: "Run this on a member of the cluster within an hour. It works once.\n".to_owned(),
-    })
+    Ok(Output::new(
+        format!("kapacitorctl member add {rpc_address} -code {code}\n"),
+        "Run this on a member of the cluster within an hour. It works once.\n".to_owned(),
+    ))
 }
 
 async fn confirm(call: Call) -> CommandResult {

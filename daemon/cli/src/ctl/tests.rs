@@ -298,7 +298,8 @@ fn failures_say_what_to_do_and_have_their_exit_code() {
             &[],
             "unexpected argument \"x\"\nUsage: kapacitorctl member list",
         ),
-        (2, &["members"], &[], "Unknown command members"),
+        (2, &["members"], &[], "Unknown command members\n\nDid you mean \"kapacitorctl member\"?"),
+        (2, &["member", "lsit"], &[], "Did you mean \"kapacitorctl member list\"?"),
         (2, &["member"], &[], "Usage: kapacitorctl [options] member [command]"),
         (2, &["cluster"], &[], "\n  cluster status"),
         (2, &[], &[], "Usage: kapacitorctl [options]"),
@@ -405,6 +406,7 @@ fn the_doctor_names_what_is_wrong_and_what_to_do() {
     });
     let outcome = fake.run(&KAPACITORCTL, &["doctor"]);
     assert_eq!((outcome.code, &*outcome.err), (1, ""));
+    assert_eq!(fake.run(&KAPACITOR, &["doctor"]).code, 1);
     for (what, then) in [
         ("1 of 2 members responded; checked: ", ""),
         ("member kapacitor-2:9092 (failed) cannot be checked", "member remove"),

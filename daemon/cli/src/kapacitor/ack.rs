@@ -1,4 +1,4 @@
-//! `kapacitor ack`: takes alerts, so that they cause no reminder and no escalation.
+//! `kapacitor ack`: acknowledges alerts, so that they cause no reminder and no escalation.
 
 use notify::{Acknowledgement, Selector};
 
@@ -51,5 +51,5 @@ async fn run(call: Call) -> CommandResult {
     let author = call.environment.var("USER").unwrap_or_default();
     let comment = comment.unwrap_or_default();
     let add = async |selector: &Selector| client.acknowledge(selector, author, comment).await;
-    change_alerts(&call, "on", "Acknowledged", add).await
+    change_alerts(&call, "firing", "Acknowledged", add).await
 }

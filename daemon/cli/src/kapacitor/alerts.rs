@@ -93,7 +93,7 @@ fn row(alert: &Alert, zone: &TimeZone) -> [String; 5] {
 
 async fn delete(call: Call) -> CommandResult {
     let client = call.client()?;
-    change_and_report(&call, "on", async |selector| {
+    change_and_report(&call, "firing", async |selector| {
         let alerts = client.end_alerts(selector).await?;
         Ok(report_lines("Ended", &alerts.ended) + &report_lines("Forgot", &alerts.forgotten))
     })

@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use std::io::ErrorKind;
 use std::path::Path;
 
+use anstyle::Style;
 use client::apply::{ApplyRequest, Change};
 use client::folder::{self, HANDLERS, SUBFOLDERS};
 use client::secrets;
@@ -18,6 +19,7 @@ use crate::command::{Call, Command, CommandResult, Failure, Output};
 use crate::environment::Environment;
 use crate::file;
 use crate::flags::Flag;
+use crate::terminal::{BOLD, CYAN, GREEN, PLAIN, RED, YELLOW};
 
 pub(crate) const COMMAND: Command = Command {
     name: "apply",
@@ -84,7 +86,7 @@ async fn run(call: Call) -> CommandResult {
     if let Some((comparison, range)) = applied.comparison.zip(range) {
         out = code_block(&out) + &test::impact::table(member, comparison, range).await?;
     }
-    Ok(Output { out, ..Output::notes(applied.notes) })
+    Ok(Output { out, ..Output::notes(applied.notes) }.styled(line_style))
 }
 
 /// Resources may lie beside the definitions of a folder, but not among them or in their place.
@@ -189,6 +191,19 @@ fn diff(Change { name, before, after }: &Change) -> String {
     format!("{}\n", unified.missing_newline_hint(false).header(label(before), label(after)))
 }
 
+fn line_style(line: &str) -> Style {
+    const STYLES: [(&str, Style); 6] = [
+        ("--- ", BOLD),
+        ("+++ ", BOLD),
+        ("@@", CYAN),
+        ("-", RED),
+        ("+", GREEN),
+        ("Note: ", YELLOW),
+    ];
+    let found = STYLES.into_iter().find(|(start, _)| line.starts_with(start));
+    found.map_or(PLAIN, |(_, style)| style)
+}
+
 fn summary(changes: &[Change], dry_run: bool) -> String {
     let created = changes.iter().filter(|change| change.before.is_none()).count();
     let deleted = changes.iter().filter(|change| change.after.is_none()).count();
@@ -197,5 +212,25 @@ fn summary(changes: &[Change], dry_run: bool) -> String {
         ([], _) => "Nothing changes.\n".to_owned(),
         (_, true) => format!("Would create {created}, change {changed} and delete {deleted}.\n"),
         (_, false) => format!("Created {created}, changed {changed} and deleted {deleted}.\n"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_diff_has_the_colours_of_git() {
+        for (line, expect) in [
+            ("--- task cpu", BOLD),
+            ("@@ -1,4 +1,4 @@", CYAN),
+            (" status: enabled", PLAIN),
+            ("-var crit: 90.0", RED),
+            ("+var crit: 95.0", GREEN),
+            ("+ task disk", GREEN),
+            ("Nothing changes.", PLAIN),
+        ] {
+            assert_eq!(line_style(line), expect, "{line}");
+        }
     }
 }

@@ -16,16 +16,17 @@ use std::collections::BTreeMap;
 use std::path::{self, Path, PathBuf};
 use std::sync::Arc;
 
+use anstyle::Style;
 use client::definition::{InvalidDefinition, TaskRequest, TaskStatus};
 use client::folder::{self, HANDLERS, TASKS, TEMPLATES, Unreadable};
 use engine::DefaultIds;
-use notify::{Handler, HandlerError};
-use receiver::KindError;
+use notify::Handler;
 use tick::{Diagnostic, Var};
 
 use super::{compile, error_excerpt, find_files, handler_file, manifest};
 use crate::command::{Call, Command, CommandResult, Failure, Output};
 use crate::file;
+use crate::terminal::{GREEN, PLAIN, RED, YELLOW};
 
 pub(crate) const COMMAND: Command = Command {
     name: "check",
@@ -50,10 +51,27 @@ fn run(call: &Call) -> CommandResult {
     let errors: Vec<String> = results.into_iter().filter_map(Result::err).collect();
     let notes = Output::notes(checker.notes);
     if errors.is_empty() {
-        return Ok(Output { out: format!("{valid} valid\n"), ..notes });
+        return Ok(Output { out: format!("{valid} valid\n"), ..notes }.styled(line_style));
     }
     let out = format!("{} invalid, {valid} valid\n", errors.len());
-    Err(Failure::InvalidFiles(Output { out, note: errors.join("\n") + "\n" + &notes.note }))
+    let note = errors.join("\n") + "\n" + &notes.note;
+    Err(Failure::InvalidFiles(Output::new(out, note).styled(line_style)))
+}
+
+fn line_style(line: &str) -> Style {
+    let is_success =
+        line.strip_suffix(" valid").is_some_and(|count| count.parse::<usize>().is_ok());
+    let is_caret = line.trim_start().starts_with('|');
+    let is_quoted_source = line.starts_with(' ') && !is_caret;
+    if is_success {
+        GREEN
+    } else if line.starts_with("Note: ") {
+        YELLOW
+    } else if is_quoted_source {
+        PLAIN
+    } else {
+        RED
+    }
 }
 
 /// Checks the definitions in and below some folders. Returns the file of each, with its first
@@ -195,20 +213,8 @@ impl Checker {
         let spec = Arc::new(handler_file::parse(&source.text)?);
         self.define(source, root, HANDLERS, format!("{}/{}", spec.topic, spec.id))?;
         let handler = Handler::compile(spec.clone()).map_err(|error| {
-            let key = match &error {
-                HandlerError::Kind(KindError::Unknown(_)) => "kind",
-                HandlerError::Kind(_) | HandlerError::Cycle { .. } | HandlerError::OpenSecret => {
-                    "options"
-                }
-                HandlerError::Match(_) | HandlerError::Matcher(_) => "match",
-                HandlerError::Policy(_) => "notify",
-            };
             let message = folder::hide_options(&spec, error.to_string());
-            let mut invalid = InvalidDefinition::key(key, message);
-            if let HandlerError::Matcher(matcher) = &error {
-                invalid.place = error_position::matcher_place(&source.text, matcher);
-            }
-            invalid
+            InvalidDefinition { message, place: error_position::in_handler(&source.text, &error) }
         })?;
         self.notes.extend(handler.advice().map(|advice| format!("{}: {advice}", source.name)));
         Ok(())

@@ -1,4 +1,5 @@
-//! `kapacitor delete KIND PATTERN…`. A pattern that matches nothing is not an error.
+//! `kapacitor delete KIND PATTERN…`. A pattern that matches nothing gets a note. As in the
+//! original, it is not an error.
 
 use serde::Deserialize;
 
@@ -6,9 +7,9 @@ use crate::command::{Call, Command, CommandResult, Failure, Output};
 
 pub(crate) const COMMAND: Command = Command {
     name: "delete",
-    arguments: "(tasks|templates|recordings|replays|topics|topic-handlers|alerts) <ID or pattern>...",
+    arguments: "(tasks|templates|recordings|replays|topics|handlers|topic-handlers|alerts) <ID or pattern>...",
     about: "Deletes tasks, templates, recordings, replays, topics or handlers.\n\
-            For topic-handlers, give the topic first: kapacitor delete topic-handlers cpu 'slack*'\n\
+            For handlers or topic-handlers, give the topic first: kapacitor delete handlers cpu 'slack*'\n\
             For alerts, see: kapacitor help delete alerts",
     flags: &[],
     run: |call| Box::pin(run(call)),
@@ -22,10 +23,16 @@ struct Item {
 async fn run(call: Call) -> CommandResult {
     let arguments = call.arguments();
     let (path, patterns) = match &arguments[..] {
-        [] | [_] | ["topic-handlers", _] => {
+        ["silence" | "silences", ..] => {
+            let advice = "cannot delete a silence: end it with `kapacitor silence end ID`";
+            return Err(advice.to_owned().into());
+        }
+        [] | [_] | ["handlers" | "topic-handlers", _] => {
             return Err(Failure::usage("Must pass at least one ID"));
         }
-        ["topic-handlers", topic, rest @ ..] => (vec!["alerts", "topics", topic, "handlers"], rest),
+        ["handlers" | "topic-handlers", topic, rest @ ..] => {
+            (vec!["alerts", "topics", topic, "handlers"], rest)
+        }
         ["topics", rest @ ..] => (vec!["alerts", "topics"], rest),
         [kind @ ("tasks" | "templates" | "recordings" | "replays"), rest @ ..] => {
             (vec![*kind], rest)
@@ -33,18 +40,24 @@ async fn run(call: Call) -> CommandResult {
         [kind, ..] => {
             let kinds =
                 "'tasks', 'templates', 'recordings', 'replays', 'topics' or 'topic-handlers'";
-            return Err(format!("cannot delete '{kind}' did you mean {kinds}?").into());
+            return Err(COMMAND.unknown_choice(kind, kinds));
         }
     };
+
+    call.refuse_empty_arguments()?;
     let client = call.client()?;
+    let mut notes = Vec::new();
     for pattern in patterns {
         let items: Vec<Item> = match path[..] {
             [collection] => client.list(collection, pattern, &["link"]).await?,
             _ => client.get_list(&path, &[("pattern", pattern)]).await?,
         };
+        if items.is_empty() {
+            notes.push(format!("found no {} to delete for {pattern:?}", arguments[0]));
+        }
         for item in items {
             client.delete(&[&path[..], &[&item.id]].concat()).await?;
         }
     }
-    Ok(Output::default())
+    Ok(Output::notes(notes))
 }

@@ -40,6 +40,7 @@ async fn change(call: Call, change: Change) -> CommandResult {
     if call.line.arguments.is_empty() {
         return Err(Failure::usage("Must pass at least one task ID"));
     }
+    call.refuse_empty_arguments()?;
     let client = call.client()?;
     let mut ids = BTreeSet::new();
     for pattern in &call.line.arguments {

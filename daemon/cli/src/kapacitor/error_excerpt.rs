@@ -38,7 +38,7 @@ fn without_position(error: &Diagnostic) -> &str {
 fn lines(text: &str, error: &Diagnostic) -> Option<String> {
     let line = text.split('\n').nth((error.line as usize).checked_sub(1)?)?;
     let at = line.floor_char_boundary((error.column as usize).saturating_sub(1));
-    let advice = syntax_advice(&line[at..]).filter(|_| error.syntax_error.is_some());
+    let advice = if error.syntax_error.is_some() { syntax_advice(&line[at..]) } else { None };
     let advice = advice.map(|advice| format!(" {advice}")).unwrap_or_default();
     let mut before = visible(&line[..at]);
     let mut after = visible(line[at..].trim_end());

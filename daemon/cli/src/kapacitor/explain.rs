@@ -2,13 +2,15 @@
 
 use std::fmt::Write as _;
 
+use anstyle::Style;
 use client::explain::{Cause, Explanation, Step, split_times};
 use jiff::tz::TimeZone;
 use model::Time;
 
 use crate::command::{Call, Command, CommandResult, FORMAT};
+use crate::dates;
 use crate::flags::Flag;
-use crate::{dates, terminal};
+use crate::terminal::{self, CYAN, PLAIN, YELLOW};
 
 pub(crate) const COMMAND: Command = Command {
     name: "explain",
@@ -60,8 +62,8 @@ async fn run(call: Call) -> CommandResult {
     let mut explanation: Explanation = client.get(&["explain"], &query).await?;
     // The next point would only add its values to this answer.
     let is_answered = explanation.verdict.cause == Cause::Filtered;
-    let wait = wait.filter(|_| !is_answered || call.value("wait").is_some());
-    if let (Some(missing), Some(wait)) = (&explanation.waits_for, wait) {
+    let should_wait = !is_answered || call.value("wait").is_some();
+    if should_wait && let (Some(missing), Some(wait)) = (&explanation.waits_for, wait) {
         if !call.is_json() {
             terminal::stop_progress();
             let known = as_text(&explanation);
@@ -70,7 +72,19 @@ async fn run(call: Call) -> CommandResult {
         query.push(("wait", wait));
         explanation = client.get(&["explain"], &query).await?;
     }
-    Ok(call.show(&explanation, || as_text(&explanation)))
+    let output = call.show(&explanation, || as_text(&explanation));
+    Ok(if call.is_json() { output } else { output.styled(line_style) })
+}
+
+/// Sets the name of a series and the answer apart from the indented steps between them.
+fn line_style(line: &str) -> Style {
+    if line.starts_with("Note: ") {
+        YELLOW
+    } else if line.starts_with(' ') {
+        PLAIN
+    } else {
+        CYAN.bold()
+    }
 }
 
 fn render(Explanation { task, verdict, series, notes, .. }: &Explanation) -> String {

@@ -68,9 +68,8 @@ fn format_file(path: &Path, only_checks: bool, notes: &mut Vec<String>) -> Resul
 fn format_input(only_checks: bool) -> CommandResult {
     terminal::stop_progress();
     let text = file::read_input()?;
-    let formatted = format(INPUT, &text).map_err(|error| {
-        Failure::InvalidFiles(Output { out: String::new(), note: error + "\n" })
-    })?;
+    let formatted = format(INPUT, &text)
+        .map_err(|error| Failure::InvalidFiles(Output::new(String::new(), error + "\n")))?;
     if only_checks {
         let unformatted = Failure::InvalidFiles(format!("{INPUT}\n").into());
         return if formatted == text { Ok(Output::default()) } else { Err(unformatted) };

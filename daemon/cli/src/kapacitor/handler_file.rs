@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use alert::{HandlerSpec, REDACTED};
+use alert::{HandlerSpec, InvalidSpec, REDACTED};
 use client::definition::InvalidDefinition;
 use client::{folder, secrets};
 use receiver::Action;
@@ -18,10 +18,21 @@ const STAND_INS: [&str; 4] =
 
 pub(super) fn parse(text: &str) -> Result<HandlerSpec, InvalidDefinition> {
     let (mut spec, _) = folder::parse_handler(text)?;
-    spec.validate().map_err(|error| InvalidDefinition::whole(error.to_string()))?;
+    spec.validate()
+        .map_err(|error| InvalidDefinition::key(invalid_key(&spec, &error), error.to_string()))?;
     let filled = secrets::fill(&mut spec, |name| Ok(format!("${{{name}}}")));
     filled.map_err(|error| InvalidDefinition::key("options", error))?;
     Ok(with_stand_ins(spec))
+}
+
+/// The key of a handler file that an error is about.
+fn invalid_key(spec: &HandlerSpec, error: &InvalidSpec) -> &'static str {
+    match error {
+        InvalidSpec::Name(_) if model::check_name("ID", &spec.id, "-._").is_err() => "id",
+        InvalidSpec::Name(_) => "topic",
+        InvalidSpec::Kind => "kind",
+        InvalidSpec::TooLarge | InvalidSpec::Placeholder(_) => "options",
+    }
 }
 
 /// Reads handler files, and the handlers in files of resources. No error shows a line, because it

@@ -60,18 +60,18 @@ fn warnings(history: &History) -> String {
 fn render(history: &History, zone: &TimeZone) -> String {
     let mut rows = Vec::new();
     for alert in &history.history {
-        let has_taker = alert.deliveries.iter().any(is_of_interest);
+        let has_match = alert.deliveries.iter().any(is_of_interest);
         let has_handler =
             alert.deliveries.iter().any(|delivery| delivery.state != DeliveryState::Unhandled);
         let mut first = describe(alert, zone);
-        if has_handler && !has_taker {
+        if has_handler && !has_match {
             let [time, level, id, message] = first;
             let result = "not sent: no handler matches".to_owned();
             rows.push([time, level, id, message, "-".to_owned(), result]);
             continue;
         }
         for delivery in
-            alert.deliveries.iter().filter(|delivery| !has_taker || is_of_interest(delivery))
+            alert.deliveries.iter().filter(|delivery| !has_match || is_of_interest(delivery))
         {
             let [time, level, id, message] = std::mem::take(&mut first);
             rows.push([time, level, id, message, handler(delivery), result(delivery, zone)]);

@@ -8,17 +8,20 @@ use client::{Client, Level};
 use super::dbrp;
 use crate::command::{Call, Command, CommandResult, FORMAT, Failure};
 use crate::dates::rfc822;
+use crate::silence;
 use crate::table::{left, right};
 
 pub(crate) const COMMAND: Command = Command {
     name: "list",
-    arguments: "(tasks|templates|recordings|replays|topics|topic-handlers|service-tests|alerts) [ID or pattern]...",
+    arguments: "(tasks|templates|recordings|replays|topics|handlers|topic-handlers|service-tests|alerts|silences) [ID or pattern]...",
     about: "Lists tasks, templates, recordings, replays, topics, handlers or services.\n\
-            For topic-handlers, the first pattern selects the topics and the others select the handlers.\n\
-            For alerts, see: kapacitor help list alerts",
+            For handlers or topic-handlers, the first pattern selects topics and the others select handlers.\n\
+            For alerts and silences, see: kapacitor help list alerts, kapacitor help list silences",
     flags: &[FORMAT],
     run: |call| Box::pin(run(call)),
 };
+
+pub(crate) const SILENCES: Command = Command { name: "list silences", ..silence::LIST };
 
 async fn run(call: Call) -> CommandResult {
     let arguments = call.arguments();
@@ -33,7 +36,7 @@ async fn run(call: Call) -> CommandResult {
         "recordings" => recordings(&call, &client, patterns).await,
         "replays" => replays(&call, &client, patterns).await,
         "topics" => topics(&call, &client, patterns).await,
-        "topic-handlers" => handlers(&call, &client, patterns).await,
+        "handlers" | "topic-handlers" => handlers(&call, &client, patterns).await,
         "service-tests" => {
             let found = find_all(patterns, async |pattern| client.services(pattern).await).await?;
             Ok(call
@@ -42,7 +45,7 @@ async fn run(call: Call) -> CommandResult {
         _ => {
             let kinds =
                 "'tasks', 'recordings', 'replays', 'topics', 'topic-handlers' or 'service-tests'";
-            Err(format!("cannot list '{kind}' did you mean {kinds}?").into())
+            Err(COMMAND.unknown_choice(kind, kinds))
         }
     }
 }
@@ -60,8 +63,8 @@ async fn find_all<T>(
 }
 
 async fn tasks(call: &Call, client: &Client, patterns: &[&str]) -> CommandResult {
-    let of_table = ["type", "status", "executing", "dbrps", "link"];
-    let fields = if call.is_json() { &[][..] } else { &of_table };
+    let table_fields = ["type", "status", "executing", "dbrps", "link"];
+    let fields = if call.is_json() { &[][..] } else { &table_fields };
     let find = async |pattern: &str| {
         client.list_with("tasks", pattern, fields, &[("usage", "true")]).await
     };
@@ -69,16 +72,16 @@ async fn tasks(call: &Call, client: &Client, patterns: &[&str]) -> CommandResult
     found.sort_by(|a, b| a.id.cmp(&b.id));
     found.dedup_by(|a, b| a.id == b.id);
     let has_usage = found.iter().any(|task| task.usage.is_some());
-    let of_usage = |title| right(if has_usage { title } else { "" }, 7).spacing(2);
+    let usage_column = |title| right(if has_usage { title } else { "" }, 7).spacing(2);
     let columns = [
         left("ID", 3),
         left("Type", 10),
         left("Status", 10),
         left("Executing", 10),
         left("Databases and Retention Policies", 0),
-        of_usage("CPU"),
-        of_usage("Memory"),
-        of_usage("Delay"),
+        usage_column("CPU"),
+        usage_column("Memory"),
+        usage_column("Delay"),
     ];
     let row = |Task { id, kind, status, executing, dbrps, usage, .. }| {
         let [cpu, memory, delay] = usage.map(Usage::describe).unwrap_or_default();

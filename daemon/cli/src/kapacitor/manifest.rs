@@ -9,14 +9,14 @@ mod schema;
 #[cfg(test)]
 mod tests;
 
-use std::path::{Path, PathBuf};
+use std::path::{self, Path, PathBuf};
 use std::sync::Arc;
 
 use alert::HandlerSpec;
 use client::apply::Rule;
 use client::definition::{InvalidDefinition, Place};
 use client::task::DbRp;
-use client::{folder, handler_resource};
+use client::{folder, handler_resource, lost_value};
 use serde::Deserialize as _;
 use serde_json::Value as Json;
 use tick::Diagnostic;
@@ -105,12 +105,9 @@ fn parse(text: &str) -> Result<Json, InvalidDefinition> {
         value.apply_merge()?;
         Json::deserialize(value)
     };
-    let documents: Result<Json, _> =
+    let documents: Result<Json, serde_yaml::Error> =
         serde_yaml::Deserializer::from_str(text).map(convert).collect();
-    documents.map_err(|error| InvalidDefinition {
-        message: error.to_string(),
-        place: error.location().map_or(Place::Whole, |at| Place::Offset(at.index())),
-    })
+    documents.map_err(|error| lost_value::explain_syntax_error(text, &error))
 }
 
 /// The objects in a list with their pointers. The items of a `List` follow it.
@@ -196,6 +193,29 @@ impl Resource {
         schema::validate(&self.value).map_err(|mistake| self.error(&mistake.field, mistake.message))
     }
 
+    /// Fails if an earlier resource among `known` has the same kind, namespace and name. Only those
+    /// in the same folder count, because other folders may be meant for other clusters.
+    pub(super) fn check_unique(&self, known: &[Self]) -> Result<(), String> {
+        let file = |resource: &Self| path::absolute(resource.path()).unwrap_or_default();
+        let has_same_name = |other: &&Self| {
+            other.kind() == self.kind()
+                && other.namespace() == self.namespace()
+                && other.name() == self.name()
+                && file(other).parent() == file(self).parent()
+        };
+        let Some(first) = known.iter().find(has_same_name) else { return Ok(()) };
+        if file(first) == file(self) && first.pointer == self.pointer {
+            return Ok(());
+        }
+        let text = format!(
+            "{} also defines the {} {}: rename or remove one of them",
+            first.location(),
+            self.kind(),
+            self.name()
+        );
+        Err(self.error("/metadata/name", text))
+    }
+
     /// The resource that holds the script: this one, or its template among `known`. A template in
     /// the same namespace comes first, then one in the same file.
     pub(super) fn script_holder<'a>(&'a self, known: &'a [Self]) -> Result<&'a Self, String> {
@@ -227,6 +247,7 @@ impl Resource {
     /// Checks a handler, and returns it with stand-ins for the values from Secrets.
     pub(super) fn handler(&self) -> Result<HandlerSpec, String> {
         self.validate()?;
+        self.check_lost_values()?;
         let mut secrets = Vec::new();
         let converted = handler_resource::convert(self.spec(), self.name(), &mut |secret| {
             let placeholder = format!("${{{}}}", secret.key);
@@ -241,11 +262,26 @@ impl Resource {
         Ok(handler_file::with_stand_ins(spec))
     }
 
-    /// Describes an error at a key or var of the spec.
+    /// Fails if YAML has read the value of an option as a comment.
+    fn check_lost_values(&self) -> Result<(), String> {
+        let Some(options) = self.spec()["options"].as_object() else { return Ok(()) };
+        for name in options.keys() {
+            // Only the option's own line counts, because the file may have other handlers.
+            let field = format!("/spec/options/{name}");
+            let rest = self.manifest.text.get(self.start_of(&field)..).unwrap_or_default();
+            let line = rest.lines().next().unwrap_or_default();
+            lost_value::check_options(line, options)
+                .map_err(|error| self.error(&field, error.message))?;
+        }
+        Ok(())
+    }
+
+    /// Describes an error at a key, var or option of the spec.
     pub(super) fn spec_error(&self, error: InvalidDefinition) -> String {
         let field = match error.place {
             Place::Key(key) => format!("/spec/{key}"),
             Place::Var(name) => format!("/spec/vars/{name}"),
+            Place::HandlerOption(name) => format!("/spec/options/{name}"),
             Place::Whole | Place::Offset(_) => "/spec".to_owned(),
         };
         self.error(&field, error.message)

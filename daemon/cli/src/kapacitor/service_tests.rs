@@ -11,7 +11,7 @@ pub(crate) const COMMAND: Command = Command {
     name: "service-tests",
     arguments: "<service or pattern>...",
     about: "Sends a test message to services such as slack or smtp.\n\
-            Exits with an error if a test fails. `kapacitor list service-tests` shows the services.",
+            Exits with 1 if a test fails. `kapacitor list service-tests` shows the services.",
     flags: &[FORMAT],
     run: |call| Box::pin(run(call)),
 };
@@ -41,5 +41,5 @@ async fn run(call: Call) -> CommandResult {
     let columns = [left("Service", 20), left("Success", 10), left("Message", 0)];
     let row = |ServiceTest { name, success, message }| [name, success.to_string(), message];
     let output = call.show_list("services", tests, columns, row);
-    if has_passed { Ok(output) } else { Err(Failure::Report(output.out)) }
+    if has_passed { Ok(output) } else { Err(Failure::TestsFailed(output.out)) }
 }

@@ -21,6 +21,8 @@ mod timing;
 mod watch;
 
 #[cfg(test)]
+mod schema;
+#[cfg(test)]
 mod tests;
 
 use std::path::{Path, PathBuf};
@@ -69,11 +71,13 @@ async fn run(call: Call) -> CommandResult {
             "Must provide a test file, or a folder of test files.".to_owned(),
         ));
     }
-    let of_rules = ["from", "since", "against", "var", "vars", "dbrp"];
-    let is_backtest = of_rules.iter().any(|flag| call.line.flag(flag).is_some());
+
+    let backtest_flags = ["from", "since", "against", "var", "vars", "dbrp"];
+    let is_backtest = backtest_flags.iter().any(|flag| call.line.flag(flag).is_some());
     let is_rule = |name: &&String| {
         let path = Path::new(name);
         let is_definition = folder::is_script(path) || has_definitions(path);
+        // With the flags of a rule, any other name but a folder is the ID of a task.
         !suites::is_test(path) && (is_definition || (is_backtest && !path.is_dir()))
     };
     if let Some(rule) = paths.iter().find(is_rule) {
@@ -89,24 +93,29 @@ async fn run(call: Call) -> CommandResult {
         reject_flags(&call, &["junit", "watch"], "test files, not to a rule")?;
         return backtest::run(&call, rule).await;
     }
-    reject_flags(&call, &of_rules, "one rule, not to test files or folders")?;
+
+    reject_flags(&call, &backtest_flags, "one rule, not to test files or folders")?;
     let TestRun { text, has_passed, mut states } = run_all(&call).await?;
     if !call.line.is_on("watch") {
         return if has_passed { Ok(text.into()) } else { Err(Failure::TestsFailed(text)) };
     }
+
     terminal::stop_progress();
     show(&text)?;
     loop {
+        // The folders are searched again, so that a new test file counts as a change.
         let known: Vec<PathBuf> = states.keys().cloned().collect();
         let files =
             || known.iter().cloned().chain(suites::find(paths).unwrap_or_default()).collect();
         let changed = watch::changed(&states, files).await;
         show(&format!("\n{} has changed\n", changed.display()))?;
+
         match run_all(&call).await {
             Ok(run) => {
                 states = run.states;
                 show(&run.text)?;
             }
+            // A file may be missing while an editor saves it, so the watch goes on.
             Err(Failure::Error(failure)) => {
                 states = watch::snapshot(known);
                 show(&format!("{failure}\n"))?;

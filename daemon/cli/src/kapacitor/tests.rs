@@ -147,6 +147,16 @@ fn tables_have_the_originals_columns() {
 }
 
 #[test]
+fn an_empty_pattern_changes_nothing() {
+    let fake = FakeMember::start(member);
+    for words in [&["delete", "tasks", ""][..], &["disable", "oven", ""]] {
+        let outcome = fake.run(&KAPACITOR, words);
+        assert_eq!(outcome.code, 2, "{words:?}");
+        assert!(outcome.err.starts_with("An ID must not be empty"), "{}", outcome.err);
+    }
+}
+
+#[test]
 fn json_output_follows_the_api() {
     let fake = FakeMember::start(member);
     for (words, code, place, expect) in [
@@ -154,12 +164,13 @@ fn json_output_follows_the_api() {
         ("list templates", 0, "/templates/0/vars/k/type", "float"),
         ("list topics", 0, "/topics/0/level", "CRITICAL"),
         ("list topic-handlers", 0, "/handlers/0/topic", "furnace"),
+        ("list handlers", 0, "/handlers/0/topic", "furnace"),
         ("stats general", 0, "/host", "h"),
         ("stats ingress", 0, "/ingress/0/tags/measurement", "kiln"),
         ("show oven", 0, "/type", "stream"),
         ("show-topic-handler furnace hh", 0, "/options/path", "/x"),
         // The exit code is the same as with text output.
-        ("service-tests slack", 3, "/services/0/message", "refused"),
+        ("service-tests slack", 1, "/services/0/message", "refused"),
     ] {
         let words: Vec<&str> = words.split(' ').chain(["-o", "json"]).collect();
         let outcome = fake.run(&KAPACITOR, &words);
@@ -384,6 +395,7 @@ fn flags_and_files_become_requests() {
             GET tasks?pattern=o*&offset=0&limit=100&fields=link
             DELETE tasks/oven
             GET tasks?pattern=none&offset=0&limit=100&fields=link
+            Note: found no tasks to delete for "none"
             $ delete topics f*
             GET alerts/topics?pattern=f*
             DELETE alerts/topics/furnace
@@ -394,6 +406,33 @@ fn flags_and_files_become_requests() {
             POST loglevel {"level":"debug"}
         "#]],
     );
+}
+
+#[test]
+fn only_active_silences_are_listed_unless_all_are_asked_for() {
+    let fake = FakeMember::start(|_| {
+        let silences = [("a", 2001, 2002), ("b", 2001, 2200), ("c", 2199, 2200)];
+        let silences = silences.map(|(id, begin, end)| {
+            let [begin, end] = [begin, end].map(|year| format!("{year}-02-03T04:05:00Z"));
+            serde_json::json!({"id": id, "begin": begin, "end": end, "author": "", "comment": ""})
+        });
+        (200, OURS, serde_json::json!({"silences": silences}).to_string())
+    });
+    let ended = "a ended 2001-02-03 04:05 UTC 2002-02-03 04:05 UTC";
+    let active = "b active 2001-02-03 04:05 UTC 2200-02-03 04:05 UTC";
+    let scheduled = "c scheduled 2199-02-03 04:05 UTC 2200-02-03 04:05 UTC";
+    let note = "Note: some silences are scheduled for later: add -all to see them\n";
+    for (words, expect_rows, expect_note) in [
+        ("silence list", &[active][..], note),
+        ("list silences", &[active], note),
+        ("list silences -all", &[ended, active, scheduled], ""),
+    ] {
+        let outcome = run_with(&fake, words, &[]);
+        let start = |row: &str| row.split_whitespace().take(8).collect::<Vec<_>>().join(" ");
+        let rows: Vec<String> = outcome.out.lines().skip(1).map(start).collect();
+        assert_eq!(outcome.err, expect_note, "{words}");
+        assert_eq!(rows, expect_rows, "{words}");
+    }
 }
 
 #[test]
@@ -493,7 +532,7 @@ fn failures_have_the_originals_texts_and_codes() {
         (
             3,
             "delete alerts -topic hosts none",
-            "Error: no alert that is on matches topic=hosts alert=none: see `kapacitor list alerts`\n",
+            "Error: no firing alert matches topic=hosts alert=none: see `kapacitor list alerts`\n",
         ),
         (2, "delete alerts", "select alerts by topic, task, alert, tag or level"),
         (2, "ack -undo", "select alerts by topic, task, alert, tag or level"),
@@ -540,6 +579,26 @@ fn failures_have_the_originals_texts_and_codes() {
         (3, "stats", "Error: must provide a stats category\n"),
         (2, "list tasks -nope", "flag provided but not defined: -nope\nUsage: kapacitor"),
         (1, "help nosuch", "Unknown command nosuch\n\nUsage: kapacitor"),
+        (1, "explian", "Unknown command explian\n\nDid you mean \"kapacitor explain\"?\n"),
+        (1, "silnce add", "Unknown command silnce\n\nDid you mean \"kapacitor silence\"?\n"),
+        (
+            1,
+            "silence ad",
+            "Unknown command silence ad\n\nDid you mean \"kapacitor silence add\"?\n",
+        ),
+        (1, "get tasks", "Unknown command get\n\nDid you mean \"kapacitor list\"?\n"),
+        (1, "view cpu", "Unknown command view\n\nDid you mean \"kapacitor show\"?\n"),
+        (1, "create cpu", "Unknown command create\n\nDid you mean \"kapacitor define\"?\n"),
+        (1, "rm tasks a", "Unknown command rm\n\nDid you mean \"kapacitor delete\"?\n"),
+        (1, "silence rm", "Unknown command silence rm\n\nDid you mean \"kapacitor silence end\""),
+        (1, "silence", "Usage: kapacitor [options] silence [command] [args]\n\nCommands:\n"),
+        (3, "delete silences x", "Error: cannot delete a silence: end it with `kapacitor silence"),
+        (2, "check x --json", "flag provided but not defined: --json\n"),
+        (2, "check x --output=json", "flag provided but not defined: --output\n"),
+        (3, "list alrts", "Error: cannot list 'alrts' did you mean 'alerts'?\n"),
+        (3, "delete task a", "Error: cannot delete 'task' did you mean 'tasks'?\n"),
+        (2, "list tasks -oyaml", "invalid value \"yaml\" for flag -o: expected text or json\n"),
+        (2, "delete tasks --version", "unexpected argument \"delete\"\nUsage: kapacitor version"),
         (1, "nosuch", "Unknown command nosuch\n\nUsage: kapacitor"),
         (
             3,
@@ -565,6 +624,15 @@ fn vars_are_printed_as_the_member_sent_them() {
     assert!(outcome.out.contains(r#""product":"kapacitor""#) && outcome.out.ends_with('\n'));
     let version = fake_member::run(&KAPACITOR, &["version"], &[]).out;
     assert!(version.starts_with("Kapacitor OSS ") && version.contains("(git: "), "{version}");
+}
+
+#[test]
+fn the_version_is_shown_as_json_too() {
+    for tool in [&KAPACITOR, &crate::KAPACITORCTL] {
+        let out = fake_member::run(tool, &["version", "--json"], &[]).out;
+        let shown: serde_json::Value = serde_json::from_str(&out).expect("JSON");
+        assert_eq!(shown["version"], env!("CARGO_PKG_VERSION"));
+    }
 }
 
 /// Flags are parsed before the command is known, so a name must have the same syntax in all

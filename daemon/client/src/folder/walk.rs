@@ -26,6 +26,10 @@ impl From<Unreadable> for String {
 
 /// Returns the wanted files below `start`, sorted, without hidden ones. `start` is `root` or a
 /// folder in it.
+///
+/// # Errors
+/// An entry is an error if a folder cannot be read, a wanted file is not a regular one, or
+/// [`confine`] rejects a link. The walk continues after it.
 pub fn walk(
     root: &Path,
     start: &Path,
@@ -59,8 +63,11 @@ pub fn walk(
     found
 }
 
-/// Resolves the links in a path. Fails if they lead out of `root` or to a hidden file, unless the
-/// target is a template or a folder of templates.
+/// Resolves the links in a path.
+///
+/// # Errors
+/// If the path does not exist, or leads out of `root` or to a hidden file. A template or a folder
+/// of templates may be anywhere.
 pub fn confine(root: &Path, path: &Path) -> Result<PathBuf, Unreadable> {
     let root = root.canonicalize().map_err(|error| unreadable(root, error))?;
     let target = path.canonicalize().map_err(|error| unreadable(path, error))?;

@@ -149,7 +149,10 @@ impl Out<'_> {
             }
             MessageRef::Barrier(..) | MessageRef::DeleteGroup(_) => None,
         };
-        let Some(point) = point.filter(|_| !self.context.filled) else { return };
+        let Some(point) = point else { return };
+        if self.context.filled {
+            return;
+        }
         for id in &*self.info.observers {
             let slots = &mut self.tail[id - self.info.id - 1..];
             let (node, mut out) = first(slots, self.context, self.world);

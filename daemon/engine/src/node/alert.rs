@@ -238,7 +238,8 @@ impl Alert {
     /// watched node if the default id of a `deadman` names it, and whether this is a `deadman`.
     pub(crate) fn id_template(&self) -> (Option<&Str>, Option<&Str>, bool) {
         let watched = self.watched.as_ref().map(|(node, _)| node);
-        (self.id.as_ref(), watched.filter(|_| self.id.is_none()), watched.is_some())
+        let named_in_id = if self.id.is_none() { watched } else { None };
+        (self.id.as_ref(), named_in_id, watched.is_some())
     }
 
     pub(crate) fn id_has_measurement(&self) -> bool {

@@ -15,14 +15,14 @@ use crate::lambda::conjunction;
 
 /// `|deadman(0.0, 10m)`
 pub(crate) const SIGNATURE: Signature =
-    Signature::variadic("deadman", &[ArgType::Float, ArgType::Duration], ArgType::Lambda);
+    Signature::variadic("deadman", &[ArgType::Number, ArgType::Duration], ArgType::Lambda);
 
 /// Nodes in the order in which they are chained.
 type Chain = [(&'static NodeKind, Box<dyn NodeDefinition>); 3];
 
 /// Returns the nodes for a call on the node named `watched`.
 pub(crate) fn expand(args: Args<'_>, watched: &Str) -> Result<Chain, String> {
-    let threshold = args.float(0);
+    let threshold = args.number(0);
     let interval = args.duration(1);
     // TICKscript has no exponents, and a float needs its point.
     let point = if threshold.fract() == 0.0 { ".0" } else { "" };
@@ -72,8 +72,8 @@ mod tests {
     use std::collections::BTreeMap;
 
     #[test]
-    fn any_float_can_be_a_threshold() {
-        for threshold in ["0.0", "2.5", "0.00001", "100000000000000000000.0"] {
+    fn any_number_can_be_a_threshold() {
+        for threshold in ["0", "100", "0.0", "2.5", "0.00001", "100000000000000000000.0"] {
             let script = format!("stream|from()|deadman({threshold}, 1m)");
             crate::tests::plan(&script, &BTreeMap::new()).expect(threshold);
         }

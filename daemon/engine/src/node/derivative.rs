@@ -96,7 +96,9 @@ impl Transform for Derivative {
     }
 
     fn clock_stepped(&self, previous: &mut Previous, step: ClockStep) {
-        if let Some((_, time)) = previous.as_mut().filter(|_| self.is_deadman) {
+        if self.is_deadman
+            && let Some((_, time)) = previous.as_mut()
+        {
             *time = time.plus(step.by);
         }
     }

@@ -226,8 +226,8 @@ impl EvalNode {
 
 /// Total length of the point's string fields and tag values.
 fn string_bytes(point: PointView<'_>) -> usize {
-    let of = |value: &Value| if let Value::Str(text) = value { text.len() } else { 0 };
-    let fields = point.fields.iter().map(|(_, value)| of(value));
+    let string_len = |value: &Value| if let Value::Str(text) = value { text.len() } else { 0 };
+    let fields = point.fields.iter().map(|(_, value)| string_len(value));
     fields.sum::<usize>() + point.tags.iter().map(|(_, tag)| tag.len()).sum::<usize>()
 }
 

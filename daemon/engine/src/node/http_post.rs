@@ -116,7 +116,7 @@ impl HttpPostNode {
     fn send(&mut self, data: Message, row: impl Fn() -> alert::SeriesRow, out: &mut Out<'_>) {
         if out.sending() == Sending::Nothing {
             // There is no status for later nodes to judge.
-            self.pending = Some(data).filter(|_| self.definition.code_field.is_empty());
+            self.pending = if self.definition.code_field.is_empty() { Some(data) } else { None };
             self.release(0, out);
             return;
         }

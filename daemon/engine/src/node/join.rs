@@ -80,9 +80,11 @@ impl Join {
         let lateness = start.lateness();
         let applies = self.is_outer() && lateness.0 > 0;
         let intervals = start.plan.barrier_intervals(start.name).into_iter();
-        Barriers(
-            intervals.map(|interval| Some(interval.filter(|_| applies)?.max(lateness))).collect(),
-        )
+        let waits = intervals.map(|interval| match interval {
+            Some(interval) if applies => Some(interval.max(lateness)),
+            _ => None,
+        });
+        Barriers(waits.collect())
     }
 }
 
@@ -291,7 +293,7 @@ impl RunningNode for JoinNode {
             out.report_ahead(&point.point.name, &point.point.tags, time);
             return;
         }
-        let pending = self.groups.get(&point.group).filter(|_| out.timing().is_late());
+        let pending = if out.timing().is_late() { self.groups.get(&point.group) } else { None };
         let emitted = pending.and_then(|pending| pending.emitted);
         if emitted.is_some_and(|emitted| time.round(self.join.tolerance) < emitted) {
             out.report_late(point.view());

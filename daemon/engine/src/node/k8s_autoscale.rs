@@ -181,7 +181,10 @@ impl K8sAutoscaleNode {
 
     fn handle(&mut self, point: GroupedPoint, out: &mut Out<'_>) {
         let K8sAutoscale { namespace, kind, name, name_tag, .. } = &self.definition;
-        let name = point.point.tags.get(name_tag).filter(|_| name.is_empty()).unwrap_or(name);
+        let name = match point.point.tags.get(name_tag) {
+            Some(from_tag) if name.is_empty() => from_tag,
+            _ => name,
+        };
         let namespace = if namespace.is_empty() { "default".into() } else { namespace.clone() };
         if let Some(invalid) = [name, &namespace].into_iter().find(|name| !is_valid_name(name)) {
             out.error(format_args!("invalid resource or namespace name {invalid:?}"));
@@ -286,12 +289,16 @@ impl K8sAutoscaleNode {
     fn event(
         &self,
         cause: &GroupedPoint,
-        of: Resource,
+        resource: Resource,
         change: Change,
         out: &Out<'_>,
     ) -> GroupedPoint {
         let group = cause.group.tags().iter().filter(|(_, value)| !value.is_empty()).cloned();
-        let own = self.definition.tags.iter().cloned().zip([of.namespace, of.kind, of.name]);
+        let own = self.definition.tags.iter().cloned().zip([
+            resource.namespace,
+            resource.kind,
+            resource.name,
+        ]);
         let tags: Tags = group.chain(own.filter(|(tag, _)| !tag.is_empty())).collect();
         let fields =
             vec![("old".into(), Value::Int(change.old)), ("new".into(), Value::Int(change.new))];

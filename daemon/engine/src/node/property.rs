@@ -113,6 +113,10 @@ impl Args<'_> {
         if let Some(Value::Float(number)) = self.0.get(i) { *number } else { 0.0 }
     }
 
+    pub(crate) fn number(self, i: usize) -> f64 {
+        if let Some(Value::Int(number)) = self.0.get(i) { *number as f64 } else { self.float(i) }
+    }
+
     pub(crate) fn duration(self, i: usize) -> Duration {
         if let Some(Value::Duration(duration)) = self.0.get(i) { *duration } else { Duration(0) }
     }

@@ -32,7 +32,7 @@ pub(crate) const IMPORT_AGE: Duration = Duration::from_secs(24 * 3_600);
 /// A group with no more points than this has reported only once, perhaps in parts.
 const FIRST_REPORT_POINTS: i64 = 3;
 
-/// The memory of an alert that is on.
+/// The memory of a firing alert.
 pub(super) const ALERT_BYTES: usize = 2 << 10;
 
 pub(super) static KIND: NodeKind = NodeKind {

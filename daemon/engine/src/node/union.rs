@@ -88,7 +88,7 @@ impl Input {
     /// If the union waits for this input: the wall-clock time at which it gives up.
     fn deadline(&self, lateness: Duration) -> Option<Time> {
         let is_awaited = self.queue.is_empty() && !self.is_silent;
-        self.pace.filter(|_| is_awaited).map(|pace| pace.silent_at(lateness))
+        if is_awaited { self.pace.map(|pace| pace.silent_at(lateness)) } else { None }
     }
 }
 

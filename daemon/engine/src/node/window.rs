@@ -233,11 +233,12 @@ impl<H: Held> TimeWindow<H> {
         };
 
         if time < *next {
-            match point.filter(|_| out.is_ordered()) {
-                Some(point) if window.has_passed(time, *next, out.timing()) => {
+            let is_ordered = out.is_ordered();
+            match point {
+                Some(point) if is_ordered && window.has_passed(time, *next, out.timing()) => {
                     out.report_late(point);
                 }
-                Some(point) if out.timing() != Timing::InOrder => {
+                Some(point) if is_ordered && out.timing() != Timing::InOrder => {
                     // The point has missed a window that was emitted, but still counts in the open
                     // ones that overlap it.
                     if window.every.0 > 0 && time < next.minus(window.every) {

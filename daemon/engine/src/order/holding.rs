@@ -65,13 +65,13 @@ impl Held {
     /// message is held.
     pub(super) fn bytes(&self) -> usize {
         let text = |value: &Value| if let Value::Str(text) = value { text.len() } else { 0 };
-        let of_fields = |fields: &Fields| -> usize {
+        let field_bytes = |fields: &Fields| -> usize {
             fields.iter().map(|(_, value)| FIELD_BYTES + text(value)).sum()
         };
         let fields = match &self.message {
-            Message::Point(grouped) => of_fields(&grouped.point.fields),
+            Message::Point(grouped) => field_bytes(&grouped.point.fields),
             Message::Batch(batch) => {
-                batch.points.iter().map(|point| of_fields(&point.fields)).sum()
+                batch.points.iter().map(|point| field_bytes(&point.fields)).sum()
             }
             Message::Barrier(..) | Message::DeleteGroup(_) => 0,
         };

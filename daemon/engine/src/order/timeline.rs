@@ -280,9 +280,10 @@ impl Several {
             && self.lag.is_none()
             && stamp.time <= now
             && self.cadence.is_in_step(stamp.time);
-        let Some(series) = self.series.get_mut(&stamp.series).filter(|_| is_next) else {
+        if !is_next {
             return false;
-        };
+        }
+        let Some(series) = self.series.get_mut(&stamp.series) else { return false };
         series.admit_newer(stamp, policy);
         self.cadence.advance(stamp.time);
         self.leader = stamp.series;

@@ -131,8 +131,8 @@ impl Plan {
     fn grouped_by(&self, tag: &Str) -> Vec<bool> {
         let mut is_grouped = vec![self.task_type() == TaskType::Batch];
         for node in &self.nodes[1..] {
-            let of_from = node.get().and_then(FromDefinition::own_grouping);
-            is_grouped.push(match of_from.or_else(|| node.definition.grouping()) {
+            let from_grouping = node.get().and_then(FromDefinition::own_grouping);
+            is_grouped.push(match from_grouping.or_else(|| node.definition.grouping()) {
                 Some(Grouping::Tags(names)) => names.contains(tag),
                 Some(Grouping::Star(except)) => !except.contains(tag),
                 None => node.inputs.iter().all(|id| is_grouped[*id]),

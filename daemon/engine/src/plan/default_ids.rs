@@ -129,8 +129,8 @@ impl Plan {
                 let names = query.tag_names().map(|names| Grouping::tags(names.collect()));
                 return names.or(Some(Grouping::Star(Vec::new())));
             }
-            let of_from = node.get().and_then(FromDefinition::own_grouping);
-            of_from.or_else(|| node.definition.grouping())
+            let from_grouping = node.get().and_then(FromDefinition::own_grouping);
+            from_grouping.or_else(|| node.definition.grouping())
         });
         match grouping? {
             Grouping::Tags(names) => Some(names),

@@ -88,7 +88,7 @@ impl Plan {
         let mut ready: Vec<Option<Time>> = Vec::with_capacity(self.nodes.len());
         for node in &*self.nodes {
             let wait = self.wait(node);
-            let own = input_since(node.id).filter(|_| wait.0 > 0);
+            let own = if wait.0 > 0 { input_since(node.id) } else { None };
             let since = node.parents().iter().map(|id| ready[*id]).fold(own, Option::max);
             ready.push(since.map(|since| since.plus(wait)));
         }

@@ -37,8 +37,9 @@ impl Plan {
         let mut children = window.children.iter().map(|child| self.nodes[child.node].kind.label);
         let counts = children.any(|label| matches!(label, "count" | "sum"));
         let is_rare = |node: &PlannedNode| {
-            let of_from = node.get::<FromDefinition>().and_then(|from| from.condition.as_ref());
-            let condition = of_from.or(node.get::<Where>().map(|node| &node.0));
+            let from_condition =
+                node.get::<FromDefinition>().and_then(|from| from.condition.as_ref());
+            let condition = from_condition.or(node.get::<Where>().map(|node| &node.0));
             condition.is_some_and(|condition| selects_events(&condition.expr, counts))
         };
         let mut alerts = self.nodes.iter().filter(|node| node.get::<Alert>().is_some());

@@ -17,12 +17,12 @@ impl Plan {
     /// For each `from` on the root: the names that are needed in its points, with the line of the
     /// first node that needs each. It omits those that are read after a node may have added them.
     pub fn needed_names(&self) -> Vec<(Filter, BTreeMap<Str, u32>)> {
-        let of_source = |node| {
+        let names_after = |node| {
             let mut names = BTreeMap::new();
             self.add_needed_names(node, &mut names);
             names
         };
-        self.sources().map(|(node, from)| (from.filter.clone(), of_source(node))).collect()
+        self.sources().map(|(node, from)| (from.filter.clone(), names_after(node))).collect()
     }
 
     /// Visits each node at most once, because those that keep names have only one parent.

@@ -87,7 +87,10 @@ impl Plan {
 
     /// The tags of the last `groupBy` between the points that this alert node observes and itself.
     pub(crate) fn regrouping(&self, name: &str) -> Option<Grouping> {
-        let alert = self.node_named(name).filter(|_| self.is_observer(name))?;
+        if !self.is_observer(name) {
+            return None;
+        }
+        let alert = self.node_named(name)?;
         std::iter::successors(Some(alert), |node| Some(&self.nodes[*node.inputs.first()?]))
             .take_while(|node| !node.observers.contains(&alert.id))
             .find_map(|node| node.definition.grouping())
@@ -189,8 +192,8 @@ struct Selection {
 }
 
 pub(super) fn condition_of(node: &PlannedNode) -> Option<&tick::Lambda> {
-    let of_from = node.get::<FromDefinition>().and_then(|from| from.condition.as_ref());
-    of_from.or(node.get::<Where>().map(|node| &node.0))
+    let from_condition = node.get::<FromDefinition>().and_then(|from| from.condition.as_ref());
+    from_condition.or(node.get::<Where>().map(|node| &node.0))
 }
 
 /// True if the condition is false whatever the values of the names that are not known. A known name

@@ -220,7 +220,7 @@ impl Codec for Group {
     fn encode(&self, to: &mut Encoder<'_>) {
         // Equality ignores a kept id, so such a group is never shared.
         let is_shared = self.kept_id().is_none();
-        if let Some(number) = to.groups.get(self).copied().filter(|_| is_shared) {
+        if is_shared && let Some(number) = to.groups.get(self).copied() {
             to.plain(&number);
             return;
         }

@@ -42,7 +42,7 @@ pub enum GroupState {
     Active(Box<ActiveAlert>),
 }
 
-/// An alert that is on or pending.
+/// An alert that is firing or pending.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct ActiveAlert {
     /// Its level is OK if it is only pending. It has no message.

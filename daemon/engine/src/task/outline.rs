@@ -66,7 +66,7 @@ impl Task {
         nodes
     }
 
-    /// The ids of the alerts that are on although their data has stopped, and when it did.
+    /// The ids of the alerts that are firing although their data has stopped, and when it did.
     pub fn alerts_without_data(&self, now: Time) -> Vec<(Str, Time)> {
         self.graph.slots.iter().flat_map(|slot| slot.node.alerts_without_data(now)).collect()
     }

@@ -54,7 +54,7 @@ impl Task {
         }
     }
 
-    /// Forgets groups, unless an alert is on or pending for them, or a `deadman` watches them.
+    /// Forgets groups, unless an alert is firing or pending for them, or a `deadman` watches them.
     /// Returns true if that has freed anything. Measure the task afterwards.
     pub fn shed(&mut self, now: Time, shed: Shed, world: &dyn World) -> bool {
         self.graph.begin_call(now);

@@ -27,6 +27,10 @@ impl Task {
     }
 
     /// Continues a task that has just started from an encoded snapshot of the same script.
+    ///
+    /// # Errors
+    /// [`SnapshotError::OtherNodes`] if the snapshot is of another script, or another variant if it
+    /// cannot be decoded. The task is consumed, because it may be half restored.
     pub fn restore(
         mut self,
         bytes: &[u8],

@@ -127,8 +127,10 @@ fn tasks_that_want_the_same_points_share_them() {
     let index = index(&["stream|from()", both, b, b]);
     let matches = index.matches(&"d".into(), &"r".into()).unwrap();
     let shares = matches.share(points(&LINES[..3]));
-    let [(_, all), (_, of_both), (_, one), (_, other)] = &shares[..] else { panic!("{shares:?}") };
-    assert!(Arc::ptr_eq(all, of_both) && Arc::ptr_eq(one, other) && !Arc::ptr_eq(all, one));
+    let [(_, all), (_, both_share), (_, one), (_, other)] = &shares[..] else {
+        panic!("{shares:?}")
+    };
+    assert!(Arc::ptr_eq(all, both_share) && Arc::ptr_eq(one, other) && !Arc::ptr_eq(all, one));
 }
 
 #[test]
@@ -158,8 +160,8 @@ fn a_from_may_name_one_of_the_databases_of_its_task() {
     let mut index = Index::default();
     let wanted = |script: &str| plan(script, &BTreeMap::new()).unwrap().wanted();
     index.insert(TaskKey(1), &[pair("a"), pair("a")], &wanted("stream|from()"));
-    let of_b = wanted("stream|from().database('b').measurement('cpu')");
-    index.insert(TaskKey(2), &[pair("a"), pair("b")], &of_b);
+    let wants_b = wanted("stream|from().database('b').measurement('cpu')");
+    index.insert(TaskKey(2), &[pair("a"), pair("b")], &wants_b);
     let keys = |index: &Index, database: &str| -> Vec<u64> {
         let matches = index.matches(&database.into(), &"r".into());
         let shares = matches.map_or_else(Vec::new, |matches| matches.share(points(LINES)));

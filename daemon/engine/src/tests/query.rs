@@ -24,14 +24,14 @@ fn wait(task: &Task, now: Time) -> Time {
 
 /// Two series, of hosts a and b, with a value at these times.
 fn series(times: &[&str]) -> Answer {
-    let of = |(n, host): (usize, &str)| {
+    let host_series = |(n, host): (usize, &str)| {
         let tags: Tags = [("host".into(), host.into())].into_iter().collect();
         let fields: Fields = [("v".into(), Value::Float(n as f64))].into_iter().collect();
         let point =
             |at: &&str| BatchPoint { fields: fields.clone(), tags: tags.clone(), time: time(at) };
         Series { name: "m".into(), tags: tags.clone(), points: times.iter().map(point).collect() }
     };
-    Answer::Series(["a", "b"].into_iter().enumerate().map(of).collect())
+    Answer::Series(["a", "b"].into_iter().enumerate().map(host_series).collect())
 }
 
 /// Runs a query of `d.r.m` with these properties from 01:46:40 on, `times` times.

@@ -92,11 +92,11 @@ fn same_in_order(want: &[Json], got: &[Json]) -> Result<(), String> {
     groups.sort();
     groups.dedup();
     for group in groups {
-        let of = |list: &[Json]| -> Vec<Json> {
+        let in_group = |list: &[Json]| -> Vec<Json> {
             list.iter().filter(|r| group_of(r) == group).cloned().collect()
         };
-        let want = of(want);
-        let got = of(got);
+        let want = in_group(want);
+        let got = in_group(got);
         for i in 0..want.len().max(got.len()) {
             match (want.get(i), got.get(i)) {
                 (Some(w), Some(g)) if close(w, g) => {}
@@ -252,13 +252,13 @@ const AREAS: &[&str] = &[
 #[expect(clippy::disallowed_methods, reason = "the cases are files of another crate")]
 fn cases() -> Vec<(String, Json)> {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../e2e/conformance/stream");
-    let of_area = |area: &&str| {
+    let area_cases = |area: &&str| {
         let text = std::fs::read_to_string(folder.join(format!("{area}.json")));
         let cases: Vec<Json> = serde_json::from_str(&text.expect("part of the project")).unwrap();
         let name = |case: &Json| format!("{area}__{}", case["name"].as_str().unwrap());
         cases.into_iter().map(|case| (name(&case), case)).collect::<Vec<_>>()
     };
-    let mut cases: Vec<_> = AREAS.iter().flat_map(of_area).collect();
+    let mut cases: Vec<_> = AREAS.iter().flat_map(area_cases).collect();
     let for_daemon = ["vars", "template", "no_dbrp", "check"];
     cases.retain(|(_, case)| for_daemon.iter().all(|key| case.get(key).is_none()));
     cases

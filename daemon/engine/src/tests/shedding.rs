@@ -74,7 +74,7 @@ fn a_burst_is_refused_and_known_hosts_are_still_watched() {
     bench.restore(&bench.snapshot(), SnapshotOrigin::Peer);
     bench.burst();
     assert!(bench.alerts_for("known2"), "a copy knows the same hosts");
-    assert_eq!(bench.groups_after(hours(2)), 2, "only the alerts that are on stay");
+    assert_eq!(bench.groups_after(hours(2)), 2, "only the firing alerts stay");
     assert!(bench.alerts_for("new"));
 }
 

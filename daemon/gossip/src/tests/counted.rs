@@ -29,9 +29,14 @@ fn pair() -> World {
 }
 
 /// Writes packets as a member with this boot generation would.
-pub(super) fn writer(from: usize, boot: BootGeneration, of: u128, keys: KeyRing) -> Envelope {
+pub(super) fn writer(
+    from: usize,
+    boot: BootGeneration,
+    cluster_number: u128,
+    keys: KeyRing,
+) -> Envelope {
     let nonces = Box::new(SeededNonces::new(1));
-    Envelope::new(id(from), boot, cluster(of), keys, nonces)
+    Envelope::new(id(from), boot, cluster(cluster_number), keys, nonces)
 }
 
 fn packet(from: usize, kind: PacketKind, body: &[u8]) -> Vec<u8> {
@@ -128,13 +133,13 @@ fn each_datagram_is_counted_as_what_it_is() {
     let plain = KeyRing::plain;
     let sealed = KeyRing::sealed(vec![Key::new([1; 32])]);
     let unknown = |to| notice(to, Notice::Unknown);
-    let mut of_another_release = packet(1, PacketKind::Gossip, b"");
-    of_another_release[0] = 99;
+    let mut unknown_version = packet(1, PacketKind::Gossip, b"");
+    unknown_version[0] = 99;
     let rows = [
         ("too long", packet(1, PacketKind::Gossip, &[0; PACKET_LIMIT])),
         ("just not too long", vec![1; PACKET_LIMIT]),
         ("empty", vec![]),
-        ("unknown version", of_another_release),
+        ("unknown version", unknown_version),
         ("another cluster", writer(1, LATER, 9, plain()).wrap(PacketKind::Gossip, b"")),
         ("sealed", writer(1, LATER, 1, sealed).wrap(PacketKind::Gossip, b"")),
         ("from ourselves", packet(0, PacketKind::Gossip, b"")),
@@ -195,8 +200,8 @@ fn each_request_for_a_sync_is_counted_as_what_it_is() {
     let (_, entry) = strangers.live_members().next().expect("its own");
     let long = Entry { roles: vec!["x".repeat(MAX_TEXT + 1).into()], ..entry.clone() };
     let oversized = push_pull(0, vec![(id(STRANGER), long)], 1);
-    let mut of_two = entry_of(1);
-    of_two.update_own(id(STRANGER), &addresses(STRANGER), &[], &Location::default());
+    let mut two_members = entry_of(1);
+    two_members.update_own(id(STRANGER), &addresses(STRANGER), &[], &Location::default());
     let rows = [
         ("too long", vec![1; SYNC_LIMIT + 1]),
         ("just not too long", vec![1; SYNC_LIMIT]),
@@ -205,7 +210,10 @@ fn each_request_for_a_sync_is_counted_as_what_it_is() {
         ("to another member", packet(1, PacketKind::SyncRequest, &request(1, &entry_of(1)))),
         ("of a removed member", packet(2, PacketKind::SyncRequest, &request(0, &entry_of(2)))),
         ("of a member", packet(1, PacketKind::SyncRequest, &request(0, &Roster::new()))),
-        ("that has heard of another one", packet(1, PacketKind::SyncRequest, &request(0, &of_two))),
+        (
+            "that has heard of another one",
+            packet(1, PacketKind::SyncRequest, &request(0, &two_members)),
+        ),
         (
             "of a stranger that does not say who it is",
             packet(STRANGER, PacketKind::SyncRequest, &request(0, &entry_of(6))),

@@ -45,8 +45,8 @@ fn a_member_that_is_only_heard_indirectly_is_unheard() {
     world.run(secs(60));
     let unheard = |world: &mut World| -> Vec<(usize, usize)> {
         let now = world.now;
-        let pairs = (0..3).flat_map(|at| (0..3).map(move |of| (at, of)));
-        pairs.filter(|(at, of)| world.gossip(*at).is_unheard(now, &id(*of))).collect()
+        let pairs = (0..3).flat_map(|at| (0..3).map(move |peer| (at, peer)));
+        pairs.filter(|(at, peer)| world.gossip(*at).is_unheard(now, &id(*peer))).collect()
     };
     assert_eq!(unheard(&mut world), []);
     world.cut = Some((0, 1));

@@ -51,8 +51,8 @@ fn halves_that_meet_know_at_once_what_the_other_has_changed() {
         world.run(secs(30));
         world.sides.fill(0);
         let met = world.run_until(secs(30), |world| {
-            (3..5).all(|of| world.status(0, of) == Some(Status::Alive))
-                && (0..3).all(|of| (3..5).all(|at| world.status(at, of) == Some(Status::Alive)))
+            (3..5).all(|peer| world.status(0, peer) == Some(Status::Alive))
+                && (0..3).all(|peer| (3..5).all(|at| world.status(at, peer) == Some(Status::Alive)))
         });
         assert!(met.is_some(), "seed {seed}");
         world.run(secs(1));

@@ -178,11 +178,11 @@ fn refusals_are_always_counted_and_logged_once_a_minute_per_reason() {
     let mut foreign = packet.clone();
     foreign[40] ^= 1;
     let logged = |world: &World, reason: &str| -> Vec<u64> {
-        let of = |event: &crate::Event| match event {
+        let refusal_count = |event: &crate::Event| match event {
             crate::Event::Refused { reason: why, count, .. } if *why == reason => Some(*count),
             _ => None,
         };
-        world.events.iter().filter_map(|(.., event)| of(event)).collect()
+        world.events.iter().filter_map(|(.., event)| refusal_count(event)).collect()
     };
     for _ in 0..3 {
         for _ in 0..10 {

@@ -15,8 +15,8 @@ fn statuses_have_the_words_of_member_list() {
 fn boot_generation_and_time_of_the_last_status_change_are_known() {
     let mut world = World::formed(1, 3, |_| {});
     world.run(secs(5));
-    for of in 0..3 {
-        assert_eq!(world.gossip(0).boot_of(&id(of)), Some(world.nodes[of].boot));
+    for peer in 0..3 {
+        assert_eq!(world.gossip(0).boot_of(&id(peer)), Some(world.nodes[peer].boot));
     }
     let since = |world: &mut World| -> Vec<Duration> {
         world.gossip(0).members().iter().map(|seen| seen.since).collect()
@@ -33,7 +33,7 @@ fn boot_generation_and_time_of_the_last_status_change_are_known() {
 #[test]
 fn only_a_member_that_does_not_respond_is_suspected() {
     let mut world = World::formed(2, 3, |_| {});
-    let suspects = |world: &mut World| [1, 2].map(|of| world.gossip(0).suspects(&id(of)));
+    let suspects = |world: &mut World| [1, 2].map(|peer| world.gossip(0).suspects(&id(peer)));
     assert_eq!(suspects(&mut world), [false, false]);
     world.crash(2);
     let suspected = world.run_until(secs(10), |world| world.saw(0, &Event::Suspect(id(2))));
@@ -45,7 +45,7 @@ fn only_a_member_that_does_not_respond_is_suspected() {
 fn a_member_that_is_declared_down_is_down_at_once_until_it_refutes() {
     let mut world = World::formed(3, 4, |_| {});
     world.command(0, |gossip, now| gossip.declare_down(now, &id(2)));
-    let seen = [1, 2, 3].map(|of| world.status(0, of));
+    let seen = [1, 2, 3].map(|peer| world.status(0, peer));
     assert_eq!(seen, [Some(Status::Alive), Some(Status::Failed), Some(Status::Alive)]);
     assert!(world.run_until(secs(40), |world| world.agrees()).is_some());
 }

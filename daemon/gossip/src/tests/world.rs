@@ -384,8 +384,8 @@ impl World {
         })
     }
 
-    pub(super) fn status(&self, at: usize, of: usize) -> Option<Status> {
-        self.nodes[at].gossip.as_ref()?.status(&id(of))
+    pub(super) fn status(&self, at: usize, peer: usize) -> Option<Status> {
+        self.nodes[at].gossip.as_ref()?.status(&id(peer))
     }
 
     /// True if every running member sees exactly the running members as alive.

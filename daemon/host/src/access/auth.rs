@@ -54,6 +54,8 @@ pub struct Auth {
 }
 
 impl Auth {
+    /// # Errors
+    /// If the stored users or subscription tokens cannot be read.
     pub fn open(config: &Config, store: &Arc<Store>) -> Result<Self, StoreError> {
         let auth = &config.auth;
         if [Needs::Api, Needs::ConfigApi].iter().any(|needs| needs.is_met_by(&auth.anonymous)) {
@@ -81,7 +83,7 @@ impl Auth {
         self.users.as_ref()?.find(name)
     }
 
-    /// The user that a sign-on proxy has logged in, with the permissions of [`EVERYONE`] added.
+    /// The user that a sign-on proxy has logged in, with the permissions of `EVERYONE` added.
     pub fn signed_on(&self, name: &str) -> Arc<User> {
         let own = self.user(name);
         let kind = own.as_ref().map_or(Kind::Normal, |user| user.kind);
@@ -93,6 +95,10 @@ impl Auth {
 
     /// Returns the user if the password is correct. An unknown name takes as long as a wrong
     /// password.
+    ///
+    /// # Errors
+    /// [`Busy`] if the password was not checked because of too many logins. A wrong password is
+    /// `Ok(None)`.
     pub async fn log_in(
         &self,
         name: &str,
@@ -105,7 +111,7 @@ impl Auth {
         if checked != Ok(true) {
             self.failures.lock().add(Instant::now(), from);
         }
-        checked.map(|is_correct| user.filter(|_| is_correct))
+        checked.map(|is_correct| if is_correct { user } else { None })
     }
 
     /// Returns the logins with a password that keep failing, if any.
@@ -115,7 +121,9 @@ impl Auth {
 
     /// Applies the users of a reloaded configuration.
     pub fn set(&self, config: &Config) {
-        if let Some(users) = self.users.as_ref().filter(|_| config.auth.enabled) {
+        if config.auth.enabled
+            && let Some(users) = &self.users
+        {
             users.set_file(&config.auth.users);
             *self.file.lock() = Watched::new(config.auth.users_file.as_ref());
             *self.file_error.lock() = None;

@@ -36,6 +36,9 @@ pub const UNUSABLE: &str = "ssl-ca, ssl-cert and ssl-key must name PEM files tha
                                    certificates and the key of ssl-cert";
 
 /// Reads a PEM file from an untrusted path.
+///
+/// # Errors
+/// If the path is not a regular file, or cannot be read.
 pub fn read_pem(path: &Path) -> io::Result<Vec<u8>> {
     let mut bytes = Vec::new();
     if !path.metadata()?.is_file() {
@@ -110,6 +113,9 @@ impl ClientCertificates {
 }
 
 /// TLS of the HTTP API; `None` when `https-enabled` is off.
+///
+/// # Errors
+/// If the certificate or its key cannot be read or used.
 pub fn http_server(config: &Config) -> anyhow::Result<Option<Acceptor>> {
     let Some(https) = &config.http.https else { return Ok(None) };
     let key = https.private_key.as_deref().unwrap_or(&https.certificate);

@@ -20,6 +20,9 @@ pub struct Advertise {
 
 impl Listen {
     /// Parses `host:port` or `:port`.
+    ///
+    /// # Errors
+    /// If the host or the port is malformed, or the port is missing.
     pub fn parse(text: &str) -> Result<Self, String> {
         let (host, port) = split(text)?;
         let port =
@@ -48,6 +51,9 @@ impl Listen {
 
 impl Advertise {
     /// Parses `host`, `host:port`, `:port` or the empty string.
+    ///
+    /// # Errors
+    /// If the host or the port is malformed.
     pub fn parse(text: &str) -> Result<Self, String> {
         split(text).map(|(host, port)| Self { host, port })
     }

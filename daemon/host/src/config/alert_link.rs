@@ -30,7 +30,10 @@ impl AlertLink {
         Ok(Some(Self(Arc::new(template))))
     }
 
-    /// Renders the address, or returns the template's error.
+    /// Renders the address.
+    ///
+    /// # Errors
+    /// If the template fails on this alert.
     pub fn render(&self, alert: &CurrentAlert) -> Result<String, String> {
         let CurrentAlert { id, topic, origin, since, .. } = alert;
         let tags = origin.alert_tags().to_tags();

@@ -348,7 +348,7 @@ fn build_auth(table: &Element<'_>, requires_login: bool) -> Auth {
     if enabled && !(4..=31).contains(&cost) {
         table.invalid("bcrypt-cost", format!("must be between 4 and 31, got {cost}"));
     }
-    let users_file = table.path("users-file").filter(|_| enabled);
+    let users_file = if enabled { table.path("users-file") } else { None };
     let users =
         table.or_report("users-file", users_file.as_deref().map_or(Ok(Vec::new()), read_users));
     let cache_expiration = table.duration("cache-expiration");

@@ -26,6 +26,9 @@ pub struct ClusterKey([u8; KEY_BYTES]);
 
 impl ClusterKey {
     /// Parses 32 bytes in base64.
+    ///
+    /// # Errors
+    /// If the text is not base64, or has another length.
     pub fn parse(text: &str) -> Result<Self, String> {
         decode(text).map(Self)
     }
@@ -47,6 +50,9 @@ pub struct AdminKey(pub [u8; KEY_BYTES]);
 
 impl AdminKey {
     /// Parses the raw key or its DER form in base64, or a PEM block.
+    ///
+    /// # Errors
+    /// If the text is not an Ed25519 public key in one of these forms.
     pub fn parse(text: &str) -> Result<Self, String> {
         let body: String =
             text.lines().filter(|l| !l.starts_with("-----")).map(str::trim).collect();
@@ -61,11 +67,19 @@ impl AdminKey {
 }
 
 /// Reads the file of `[cluster] keys-file`.
+///
+/// # Errors
+/// If the file cannot be read, or has an invalid key. The error names the file, and the line of the
+/// key.
 pub fn read_cluster_keys(path: &Path) -> Result<Vec<ClusterKey>, String> {
     each_key(path, ClusterKey::parse)
 }
 
 /// Reads the file of `[cluster] admin-keys-file`.
+///
+/// # Errors
+/// If the file cannot be read, or has an invalid key. The error names the file, and the line of the
+/// key.
 pub fn read_admin_keys(path: &Path) -> Result<Vec<AdminKey>, String> {
     each_key(path, AdminKey::parse)
 }

@@ -52,6 +52,10 @@ pub fn is_shared(path: &str) -> bool {
 
 /// Applies an update of `SECTION` or `SECTION/ELEMENT`. Returns the new overrides, and the path of
 /// the element that received new values.
+///
+/// # Errors
+/// If the actions do not fit each other or the path, an element cannot be added, or the update
+/// breaks the rules for secrets. Other values are not validated here.
 pub fn update(
     stored: &Overrides,
     base: &Settings,
@@ -201,7 +205,9 @@ impl Override {
                 return Err(format!("cannot override element key {name}"));
             }
             // Otherwise the caller could send any file of this host to a server of their choice.
-            if let Some(kind) = name.strip_suffix("-template-file").filter(|_| given != "") {
+            if let Some(kind) = name.strip_suffix("-template-file")
+                && given != ""
+            {
                 return Err(format!("cannot set option {name}: set {kind}-template instead"));
             }
             let stored = &mut elements[index].0[key.name];

@@ -40,6 +40,9 @@ impl Default for Settings {
 
 impl Settings {
     /// The elements of a section of the schema.
+    ///
+    /// # Panics
+    /// If the schema has no such section.
     pub fn elements(&self, section: &str) -> &[Options] {
         &self.0[section]
     }

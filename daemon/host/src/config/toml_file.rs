@@ -83,7 +83,9 @@ impl Reader<'_> {
         for (key, value) in tree {
             let name: &str = key.get_ref();
             let mut tables = items(value).iter().filter_map(|item| item.get_ref().as_table());
-            if let Some(section) = section(name).filter(|_| !name.is_empty()) {
+            if !name.is_empty()
+                && let Some(section) = section(name)
+            {
                 self.section(section, value);
             } else if unsupported::SECTIONS.contains(&name) {
                 let switches = tables.filter_map(|table| table.get("enabled"));

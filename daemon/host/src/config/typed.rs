@@ -310,7 +310,7 @@ pub enum TlsVersion {
 #[derive(Clone, Debug)]
 pub struct Auth {
     pub enabled: bool,
-    /// Watched for changes; reload it with [`crate::config::users_file::read_users`].
+    /// Watched for changes; reload it with `crate::config::users_file::read_users`.
     pub users_file: Option<PathBuf>,
     /// The users of the file at startup.
     pub users: Vec<User>,

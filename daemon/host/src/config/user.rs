@@ -77,7 +77,11 @@ pub enum Password {
 }
 
 impl Password {
-    /// Validates a bcrypt hash. The error does not contain it.
+    /// Validates a bcrypt hash.
+    ///
+    /// # Errors
+    /// If the text is not a bcrypt hash with a cost of 4 to 31. The error does not contain the
+    /// text.
     pub fn hashed(text: &str) -> Result<Self, &'static str> {
         let costs = 4..=31;
         match bcrypt::HashParts::from_str(text) {
@@ -90,6 +94,8 @@ impl Password {
 /// In the users file, this name stands for everyone whom a trusted proxy has logged in.
 pub(crate) const EVERYONE: &str = "*";
 
+/// # Errors
+/// If the name is empty, `.` or `..`, or has anything but letters, digits and `-.@_`.
 pub fn check_name(name: &str) -> Result<(), String> {
     model::check_name("username", name, "-.@_")
 }

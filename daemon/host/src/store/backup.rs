@@ -20,6 +20,9 @@ pub struct Upload(PathBuf);
 
 impl Upload {
     /// Creates the file, and replaces one that a crash has left behind.
+    ///
+    /// # Errors
+    /// If the file cannot be opened for writing.
     pub fn create(path: PathBuf) -> io::Result<(Self, File)> {
         let file =
             File::options().write(true).create(true).truncate(true).mode(FILE_MODE).open(&path)?;
@@ -27,6 +30,10 @@ impl Upload {
     }
 
     /// Verifies the whole file.
+    ///
+    /// # Errors
+    /// If the file is incomplete or corrupt, is not one of our databases, or has a data version
+    /// that this release does not read.
     pub fn open(self) -> Result<Backup, DatabaseError> {
         // The open database keeps the data after the file is deleted.
         Database::open(&self.0).map(Backup)
@@ -44,11 +51,18 @@ pub struct Backup(Database);
 
 impl Backup {
     /// All raw rows of a table.
+    ///
+    /// # Errors
+    /// [`StoreError::Read`] if the database cannot be read.
     pub fn rows(&self, table: &str) -> Result<Vec<Row>, StoreError> {
         self.0.rows(table)
     }
 
     /// All definitions of a table.
+    ///
+    /// # Errors
+    /// [`StoreError::Read`] if the database cannot be read, and [`StoreError::Row`] if a definition
+    /// cannot be decoded.
     pub fn list<V: DeserializeOwned>(&self, table: Table<V>) -> Result<Vec<V>, StoreError> {
         self.rows(table.name)?.iter().map(|(key, value)| decode(table, key, value)).collect()
     }

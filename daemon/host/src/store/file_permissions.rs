@@ -10,6 +10,9 @@ use std::path::Path;
 pub const FILE_MODE: u32 = 0o600;
 
 /// Creates a directory that only the owner can access.
+///
+/// # Errors
+/// The system's error, also if the directory exists or its parent does not.
 pub fn create_dir(dir: &Path) -> io::Result<()> {
     DirBuilder::new().mode(0o700).create(dir)
 }

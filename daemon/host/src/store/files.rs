@@ -7,7 +7,11 @@ use std::path::Path;
 
 use super::file_permissions::FILE_MODE;
 
-/// Writes a file that only the owner can read. After an error or a crash, the old content remains.
+/// Writes a file that only the owner can read. After a crash, the old content remains.
+///
+/// # Errors
+/// If the file cannot be written; then the old content remains. Only if the final sync of the
+/// directory fails is the new content already in place.
 pub fn write_whole(path: &Path, bytes: &[u8]) -> io::Result<()> {
     let mut name = path.file_name().unwrap_or_default().to_owned();
     name.push(".tmp");

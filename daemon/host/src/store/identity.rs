@@ -60,16 +60,28 @@ impl IdentityFiles {
     }
 
     /// The id in `server.id`, if the file exists.
+    ///
+    /// # Errors
+    /// [`IdentityError::File`] if the file cannot be read, and [`IdentityError::InvalidId`] if it
+    /// has no UUID.
     pub fn member(&self) -> Result<Option<MemberId>> {
         self.read(SERVER_ID)
     }
 
     /// The id in `cluster.id`, if the file exists.
+    ///
+    /// # Errors
+    /// [`IdentityError::File`] if the file cannot be read, and [`IdentityError::InvalidId`] if it
+    /// has no UUID.
     pub fn cluster(&self) -> Result<Option<ClusterId>> {
         self.read(CLUSTER_ID)
     }
 
     /// The key in `cluster.key`, if the file exists. The format is that of `[cluster] keys-file`.
+    ///
+    /// # Errors
+    /// [`IdentityError::File`] if the file cannot be read, and [`IdentityError::InvalidKey`] if a
+    /// key is malformed.
     pub fn key(&self) -> Result<Option<Key>> {
         let path = self.dir.join(CLUSTER_KEY);
         if self.read_text(CLUSTER_KEY)?.is_none() {
@@ -80,6 +92,10 @@ impl IdentityFiles {
     }
 
     /// Writes the files whose content has changed.
+    ///
+    /// # Errors
+    /// [`IdentityError::File`] if a file cannot be written. The files before it keep their new
+    /// content.
     pub fn write(&self, member: MemberId, cluster: ClusterId, key: &Key) -> Result<()> {
         for (name, text) in [
             (SERVER_ID, member.to_string()),
@@ -95,6 +111,10 @@ impl IdentityFiles {
 
     /// The token that authorizes membership changes. The first call creates it, in a file that only
     /// the owner can read.
+    ///
+    /// # Errors
+    /// [`IdentityError::File`] if the file cannot be read or written, and [`IdentityError::Random`]
+    /// if the system has no random bytes.
     pub fn admin_token(&self) -> Result<Secret> {
         if let Some(text) = self.read_text(ADMIN_TOKEN)?
             && !text.trim().is_empty()

@@ -97,6 +97,10 @@ struct Segments {
 impl Journal {
     /// Opens or creates the journal in `dir` and passes every record to `replay`, in order.
     /// `segment_bytes` is normally [`SEGMENT_BYTES`].
+    ///
+    /// # Errors
+    /// [`OpenJournalError::File`] if a file cannot be used, and [`OpenJournalError::Damaged`] if
+    /// records are corrupt or missing. `replay` may have been given earlier records by then.
     pub fn open(
         dir: &Path,
         segment_bytes: u64,
@@ -122,6 +126,10 @@ impl Journal {
     }
 
     /// Appends records atomically and durably. Returns the position of the last one.
+    ///
+    /// # Errors
+    /// [`JournalError::TooLarge`] if a record exceeds the limit, and [`JournalError::Write`] if the
+    /// disk fails. The position does not advance.
     pub fn append<'a>(
         &self,
         records: impl IntoIterator<Item = (u8, &'a [u8])>,
@@ -131,6 +139,9 @@ impl Journal {
 
     /// Like [`Self::append`], but calls `written` before it waits for the disk. From then on the
     /// records survive a crash of the process, but not one of the host.
+    ///
+    /// # Errors
+    /// As [`Self::append`]. It can still fail after `written` was called.
     pub fn append_and_notify<'a>(
         &self,
         records: impl IntoIterator<Item = (u8, &'a [u8])>,
@@ -213,6 +224,10 @@ impl Journal {
     }
 
     /// The records of the oldest sealed segment.
+    ///
+    /// # Errors
+    /// [`JournalError::File`] if the segment cannot be read, and [`JournalError::Damaged`] if it is
+    /// corrupt.
     pub fn oldest(&self) -> Result<Option<(SegmentId, Vec<Record>)>, JournalError> {
         let Some(id) = self.sealed().first().copied() else { return Ok(None) };
         let path = segment::path(&self.dir, id);
@@ -225,6 +240,9 @@ impl Journal {
 
     /// Deletes the sealed segments up to `id`. The newest segment on disk is kept, because it
     /// records the position.
+    ///
+    /// # Errors
+    /// [`JournalError::File`] if a segment cannot be deleted. Those before it are gone.
     pub fn drop_through(&self, id: SegmentId) -> Result<(), JournalError> {
         let mut segments = self.lock();
         while let Some(first) = segments.droppable().filter(|first| *first <= id) {
@@ -245,6 +263,6 @@ impl Segments {
     /// The oldest sealed segment, unless it is the newest on disk.
     fn droppable(&self) -> Option<SegmentId> {
         let is_spare = self.sealed.len() > usize::from(self.current.is_none());
-        self.sealed.front().copied().filter(|_| is_spare)
+        if is_spare { self.sealed.front().copied() } else { None }
     }
 }

@@ -31,6 +31,11 @@ pub struct Store {
 impl Store {
     /// Opens or creates the data directory (but not its parents), and passes every journal record
     /// to `replay`, in order.
+    ///
+    /// # Errors
+    /// [`OpenError::InUse`] if another process has the directory, and [`OpenError::TooNew`] if a
+    /// later release has written the database. The other variants mean that a file is inaccessible
+    /// or damaged.
     pub fn open(
         data_dir: &Path,
         database: &Path,
@@ -71,6 +76,9 @@ impl Store {
     }
 
     /// Makes all `changes` durable in one commit, or none.
+    ///
+    /// # Errors
+    /// [`StoreError::Write`] if the commit fails. Nothing has changed then.
     pub fn write(&self, changes: &[Change]) -> Result<(), StoreError> {
         let result = self.database.write(changes);
         let trouble = result.as_ref().err().map(ToString::to_string);
@@ -84,6 +92,10 @@ impl Store {
     }
 
     /// Stores a definition durably.
+    ///
+    /// # Errors
+    /// [`StoreError::Row`] if the value cannot be encoded, and [`StoreError::Write`] if the commit
+    /// fails. Nothing has changed then.
     pub fn put<V: Serialize>(
         &self,
         table: Table<V>,
@@ -94,11 +106,18 @@ impl Store {
     }
 
     /// Deletes a definition durably.
+    ///
+    /// # Errors
+    /// [`StoreError::Write`] if the commit fails. Nothing has changed then.
     pub fn delete<V>(&self, table: Table<V>, key: &str) -> Result<(), StoreError> {
         self.write(&[Change::delete(table, key)])
     }
 
     /// The definition under `key`.
+    ///
+    /// # Errors
+    /// [`StoreError::Read`] if the database cannot be read, and [`StoreError::Row`] if a definition
+    /// cannot be decoded.
     pub fn get<V: DeserializeOwned>(
         &self,
         table: Table<V>,
@@ -109,6 +128,10 @@ impl Store {
     }
 
     /// All definitions of a table, by key.
+    ///
+    /// # Errors
+    /// [`StoreError::Read`] if the database cannot be read, and [`StoreError::Row`] if a definition
+    /// cannot be decoded.
     pub fn list<V: DeserializeOwned>(
         &self,
         table: Table<V>,
@@ -121,31 +144,49 @@ impl Store {
 
     /// Returns the bytes of a database with all rows, while the member runs. It has no journal:
     /// levels and pending alerts would be untrue by the time of a restore.
+    ///
+    /// # Errors
+    /// If the rows cannot be read or copied.
     pub fn back_up(&self) -> Result<Vec<u8>, StoreError> {
         self.database.back_up()
     }
 
     /// True if a backup was put in the place of the database, until [`Self::adopt_backup`].
+    ///
+    /// # Errors
+    /// [`StoreError::Read`] if the database cannot be read.
     pub fn is_backup(&self) -> Result<bool, StoreError> {
         self.database.is_backup()
     }
 
     /// Makes the backup this member's database, in one commit with `changes`.
+    ///
+    /// # Errors
+    /// [`StoreError::Write`] if the commit fails. Nothing has changed then.
     pub fn adopt_backup(&self, changes: &[Change]) -> Result<(), StoreError> {
         self.database.adopt_backup(changes)
     }
 
     /// All raw rows of a table, ordered by key.
+    ///
+    /// # Errors
+    /// [`StoreError::Read`] if the database cannot be read.
     pub fn rows(&self, table: &str) -> Result<Vec<Row>, StoreError> {
         self.database.rows(table)
     }
 
     /// Names of the tables that have been written to.
+    ///
+    /// # Errors
+    /// [`StoreError::Read`] if the database cannot be read.
     pub fn tables(&self) -> Result<Vec<String>, StoreError> {
         self.database.tables()
     }
 
     /// Records the journal's position and closes the store.
+    ///
+    /// # Errors
+    /// If the position cannot be written. The data directory is unlocked all the same.
     pub fn close(self) -> Result<(), StoreError> {
         let Self { journal, database, _lock: lock, .. } = self;
         let result = database.close(journal.position().0);

@@ -40,6 +40,9 @@ pub enum Change {
 
 impl Change {
     /// Puts a definition under `key`.
+    ///
+    /// # Errors
+    /// [`StoreError::Row`] if the value cannot be encoded as JSON.
     pub fn put<V: Serialize>(table: Table<V>, key: &str, value: &V) -> Result<Self, StoreError> {
         let value = serde_json::to_vec(value).map_err(|error| StoreError::Row {
             table: table.name,

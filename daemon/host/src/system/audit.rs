@@ -113,7 +113,7 @@ fn describe_edit(before: &str, after: &str) -> Option<(&'static str, Option<Stri
         .map(|name| name.replace('_', "-"))
         .filter(|name| !BOOKKEEPING.contains(&name.as_str()))
         .collect();
-    let new_status = after.get("status").filter(|_| changed.contains("status"));
+    let new_status = if changed.contains("status") { after.get("status") } else { None };
     let verb = match new_status.and_then(Json::as_str) {
         _ if changed.is_empty() => return None,
         Some("enabled") => "enable",

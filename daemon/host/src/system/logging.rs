@@ -143,19 +143,25 @@ pub struct LogError {
 
 /// Opens the log and installs it for the whole process, including panics. A second call installs
 /// nothing, and its handle has no effect.
+///
+/// # Errors
+/// If the log's target cannot be opened. Nothing is installed then.
 pub fn start(config: &Logging) -> Result<Log, LogError> {
     let (subscriber, log) = open(config)?;
     if tracing::subscriber::set_global_default(subscriber).is_ok() {
-        let of_panics = log.clone();
+        let panic_log = log.clone();
         std::panic::set_hook(Box::new(move |info| {
             log_panic(info);
-            of_panics.flush();
+            panic_log.flush();
         }));
     }
     Ok(log)
 }
 
 /// Returns a `tracing` subscriber and the handle that controls it.
+///
+/// # Errors
+/// If the log's target cannot be opened.
 pub fn open(config: &Logging) -> Result<(impl Subscriber + Send + Sync + use<>, Log), LogError> {
     let shared = Shared {
         level: RwLock::new(config.level),
@@ -180,7 +186,10 @@ impl Log {
         tracing::callsite::rebuild_interest_cache();
     }
 
-    /// Reopens the log file after a rotation. If that fails, the old file stays in use.
+    /// Reopens the log file after a rotation.
+    ///
+    /// # Errors
+    /// If the file cannot be opened. The old file then stays in use.
     pub fn reopen(&self) -> Result<(), LogError> {
         if matches!(self.shared.target, Target::File(_)) {
             let sink = open_sink(&self.shared.target)?;

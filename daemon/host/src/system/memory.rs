@@ -53,8 +53,8 @@ impl Share {
 /// The bytes that the host, the cgroups and the resource limits all allowed at the start.
 pub fn allowed() -> usize {
     static ALLOWED: LazyLock<usize> = LazyLock::new(|| {
-        let of_process = [Resource::Data, Resource::As].map(|limit| getrlimit(limit).current);
-        let least = of_process.into_iter().chain([os::available_memory()]).flatten().min();
+        let process_limits = [Resource::Data, Resource::As].map(|limit| getrlimit(limit).current);
+        let least = process_limits.into_iter().chain([os::available_memory()]).flatten().min();
         least.map_or(usize::MAX, |bytes| bytes as usize)
     });
     *ALLOWED

@@ -20,6 +20,9 @@ pub struct Panic(String);
 
 /// Runs work whose panic must not end the process. The caller must discard whatever the work was
 /// changing.
+///
+/// # Errors
+/// [`Panic`] with the message, if the work panics.
 pub fn catch<T>(work: impl FnOnce() -> T) -> Result<T, Panic> {
     let outer = IS_CAUGHT.replace(true);
     let result = catch_unwind(AssertUnwindSafe(work));
@@ -31,6 +34,9 @@ pub fn catch<T>(work: impl FnOnce() -> T) -> Result<T, Panic> {
 }
 
 /// [`catch`] for a future. It does not cover what the future spawns.
+///
+/// # Errors
+/// [`Panic`] with the message, if the work panics.
 pub async fn catch_async<T>(work: impl Future<Output = T>) -> Result<T, Panic> {
     let mut work = pin!(work);
     poll_fn(|context| match catch(|| work.as_mut().poll(context)) {

@@ -12,11 +12,17 @@ pub fn without_mark(bytes: &[u8]) -> &[u8] {
 }
 
 /// The content of a file, without a byte order mark.
+///
+/// # Errors
+/// If the file cannot be opened or read.
 pub fn read(path: &Path) -> io::Result<Vec<u8>> {
     std::fs::read(path).map(|bytes| without_mark(&bytes).to_vec())
 }
 
 /// Like [`read`], for UTF-8 text.
+///
+/// # Errors
+/// As [`read`], and [`io::ErrorKind::InvalidData`] if the content is not UTF-8.
 pub fn read_text(path: &Path) -> io::Result<String> {
     String::from_utf8(read(path)?).map_err(|e| io::Error::new(io::ErrorKind::InvalidData, e))
 }

@@ -34,7 +34,11 @@ impl IntegerFields {
 }
 
 impl Measurements {
-    /// Lists the fields. Fails if the database or retention policy does not exist.
+    /// Lists the fields.
+    ///
+    /// # Errors
+    /// [`Error::Refused`] if the database or retention policy does not exist, or any other error of
+    /// the query.
     pub async fn field_keys(&self, server: &impl Server) -> Result<IntegerFields, Error> {
         let mut all = IntegerFields::default();
         for series in self.keys(server, "FIELD").await? {
@@ -50,6 +54,9 @@ impl Measurements {
     }
 
     /// Lists the tags. InfluxDB 2 lists those of the default retention policy instead.
+    ///
+    /// # Errors
+    /// The error of the query. See [`Error`].
     pub async fn tag_keys(&self, server: &impl Server) -> Result<BTreeSet<String>, Error> {
         let rows = self.keys(server, "TAG").await?.into_iter().flat_map(|series| series.values);
         Ok(rows.filter_map(|row| Some(row.first()?.as_str()?.to_owned())).collect())

@@ -281,10 +281,12 @@ impl DeliveryOrder {
     /// The end of the silence that holds or has held a waiting event back. For the message of a
     /// group, the reporter has dealt with silences.
     fn silence_end(&self, Waiting { event, since }: &Waiting) -> Option<Duration> {
+        if event.group.is_some() {
+            return None;
+        }
         let waited = self.now.elapsed.saturating_sub(*since);
         let since = self.now.wall.minus(model::Duration(waited.as_nanos() as i64));
-        let silences = Some(&self.silences).filter(|_| event.group.is_none())?;
-        silences.end_for(event, since, self.now.wall).map(|end| self.now.at(end))
+        self.silences.end_for(event, since, self.now.wall).map(|end| self.now.at(end))
     }
 
     /// The earliest start of this member's wait for its turn. By then, all members agree on the
@@ -311,7 +313,7 @@ impl DeliveryOrder {
     }
 
     /// The time until which this member, if it is short of CPU, leaves an event to the others.
-    fn patient_until(&self, Waiting { event, since }: &Waiting) -> Duration {
+    fn deferred_until(&self, Waiting { event, since }: &Waiting) -> Duration {
         if !self.slow.is_slow(self.me, *since) {
             return Duration::ZERO;
         }
@@ -319,7 +321,7 @@ impl DeliveryOrder {
         let is_ready = |member| {
             self.task(member, &event.body.data.task).is_none_or(|task| task.progress.is_ready())
         };
-        self.slow.patient_until(*since, &self.order(event), is_ready)
+        self.slow.deferred_until(*since, &self.order(event), is_ready)
     }
 
     /// False if each member that raises the event also sends it.
@@ -389,7 +391,7 @@ impl Cluster for DeliveryOrder {
 
     fn next<'a>(&self, waiting: impl Iterator<Item = &'a Waiting>) -> Option<Next> {
         let mut waiting = waiting.peekable();
-        let patient_until = self.patient_until(waiting.peek()?);
+        let deferred_until = self.deferred_until(waiting.peek()?);
         let events = waiting.map(|waiting| (&waiting.event, self.silence_end(waiting)));
         let Release { event, reason, superseded } = notify::release(self.now.elapsed, events)?;
         let (due, is_skipped) = match reason {
@@ -398,7 +400,7 @@ impl Cluster for DeliveryOrder {
             ReleaseReason::LevelUnchanged(at) | ReleaseReason::Recovering(at) => (at, true),
         };
         Some(Next {
-            not_before: self.may_send_from(&event).max(due).max(patient_until),
+            not_before: self.may_send_from(&event).max(due).max(deferred_until),
             event,
             is_skipped,
             superseded,

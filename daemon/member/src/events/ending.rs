@@ -26,7 +26,7 @@ impl Events {
     pub(crate) fn end(&mut self, Ending { alerts, inline, reason }: &Ending) {
         let alerts = self
             .states
-            .alerts_on(|alert| alerts.contains(&(alert.topic.clone(), alert.id.clone())));
+            .firing_alerts(|alert| alerts.contains(&(alert.topic.clone(), alert.id.clone())));
         self.end_alerts(&alerts, inline, reason);
     }
 

@@ -83,7 +83,7 @@ impl Events {
         let key = GroupKey::new(&name.topic, &name.handler, &event.body.id);
         let report = self.group_messages.reporter().report(key)?;
         let is_listed = report.alert(&event.body.id)?.position == event.body.position;
-        self.second_hand_record(event, report).filter(|_| is_listed)
+        if is_listed { self.second_hand_record(event, report) } else { None }
     }
 
     /// Records the waiting events that a new report shows to have been sent by another member.

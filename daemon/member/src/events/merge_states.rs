@@ -97,8 +97,8 @@ impl Events {
 
     /// Drops all states of a topic.
     pub(crate) fn drop_topic(&mut self, topic: &Str) {
-        let ids_on = self.states.delete_topic(topic);
-        for id in ids_on {
+        let firing_ids = self.states.delete_topic(topic);
+        for id in firing_ids {
             self.state_changed(topic, &id);
         }
         self.group_messages.topic_deleted(self.now.wall, topic);

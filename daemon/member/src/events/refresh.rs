@@ -72,8 +72,8 @@ impl Events {
             return event;
         };
         let has_dropped = state.body.level < event.body.level;
-        let of_lower_level = || has_dropped.then(|| Arc::new(Reading::from_body(&state.body)));
-        let Some(reading) = state.body.reading.clone().or_else(of_lower_level) else {
+        let lower_level_reading = || has_dropped.then(|| Arc::new(Reading::from_body(&state.body)));
+        let Some(reading) = state.body.reading.clone().or_else(lower_level_reading) else {
             return event;
         };
         let now = self.now.wall;

@@ -54,7 +54,7 @@ impl Events {
     pub(super) fn handlers_changed(&mut self, topic: &Str) {
         let is_watched = self.group_messages.set_handlers(self.now.wall, &self.handlers, topic);
         let ids = if is_watched {
-            self.states.index().ids_on(topic).collect()
+            self.states.index().firing_ids(topic).collect()
         } else {
             self.unrouted.ids_in(topic)
         };
@@ -142,16 +142,16 @@ impl Events {
         let context =
             Context::new(self.now.wall, &self.handlers, &self.states, &self.order.silences);
         let is_matched = self.group_messages.is_for(context, &name, event);
-        let is_on = is_matched && event.body.level != Level::Ok;
+        let is_firing = is_matched && event.body.level != Level::Ok;
         // An event whose state came from another member first looks like a repeat of itself.
         let is_repeat =
-            is_on && !event.changed() && !self.group_messages.reporter().is_cause(&name, event);
+            is_firing && !event.changed() && !self.group_messages.reporter().is_cause(&name, event);
         let (state, reason) = match self.wait_reason(&name, &event.body.id) {
             _ if is_repeat => (DeliveryState::Unchanged, String::new()),
             Some(WaitReason::Silenced(end)) => (DeliveryState::Silenced, format!("until {end}")),
             Some(WaitReason::Delivery) => (DeliveryState::Waiting, String::new()),
             Some(reason) => (DeliveryState::Waiting, reason.to_string()),
-            None if !is_on && self.group_messages.reporter().has_reported(&name, event) => {
+            None if !is_firing && self.group_messages.reporter().has_reported(&name, event) => {
                 (DeliveryState::Waiting, String::new())
             }
             None if is_matched => (DeliveryState::Unchanged, String::new()),
@@ -183,12 +183,14 @@ impl Events {
             self.failing.remove(QueueId(finished.key));
         }
         // The history gets only the first refusal.
-        for event in message.news.iter().filter(|_| !is_refused_again) {
-            let Some(mut record) = self.finished_record(event, finished) else { continue };
-            if event.body.id != *group && record.reason.is_empty() {
-                record = record.in_group(group);
+        if !is_refused_again {
+            for event in &message.news {
+                let Some(mut record) = self.finished_record(event, finished) else { continue };
+                if event.body.id != *group && record.reason.is_empty() {
+                    record = record.in_group(group);
+                }
+                self.record(event, record);
             }
-            self.record(event, record);
         }
         if message.news.is_empty() {
             self.record_reminder(finished, group);

@@ -14,7 +14,7 @@ use super::delivery_order::DATA_LAG;
 use crate::input::Slowness;
 
 /// A slow member begins its wait for an event this much later.
-const PATIENCE: Duration = Duration::from_mins(1);
+const EXTRA_DELAY: Duration = Duration::from_mins(1);
 
 #[derive(Debug)]
 pub(crate) struct SlowMembers {
@@ -36,7 +36,7 @@ impl SlowMembers {
             // A peer may have raised an event before its recovery that is raised here after it.
             let end = if *member == self.me { now } else { now + DATA_LAG };
             *until = end.min(*until);
-            now < *until + PATIENCE
+            now < *until + EXTRA_DELAY
         });
         self.heard_late = slowness.heard_late;
         let me = (!self.heard_late.is_empty()).then_some(self.me);
@@ -67,7 +67,7 @@ impl SlowMembers {
     }
 
     /// The earliest start of this member's wait for an event.
-    pub(super) fn patient_until(
+    pub(super) fn deferred_until(
         &self,
         raised: Duration,
         order: &[MemberId],
@@ -77,9 +77,9 @@ impl SlowMembers {
         let faster = order.iter().find(|member| !is_slow(**member) && is_ready(**member));
         // In a cluster of two, the slow member keeps its turn. Its peer gets so few answers that it
         // often counts as cut off, and would be no faster.
-        let sender = faster.filter(|_| order.len() > 2).or(order.first());
-        let is_patient = is_slow(self.me) && sender != Some(&self.me);
-        if is_patient { raised + PATIENCE } else { Duration::ZERO }
+        let sender = if order.len() > 2 { faster.or(order.first()) } else { order.first() };
+        let defers = is_slow(self.me) && sender != Some(&self.me);
+        if defers { raised + EXTRA_DELAY } else { Duration::ZERO }
     }
 }
 
@@ -97,7 +97,8 @@ mod tests {
         for (step, slow) in (0..).zip(steps) {
             let peers = (0..order.len()).filter(|n| *n != me);
             let slow_peers = peers.clone().filter(|n| slow.contains(n)).map(member_id).collect();
-            let heard_late = peers.filter(|_| slow.contains(&me)).map(member_id).collect();
+            let heard_late =
+                if slow.contains(&me) { peers.map(member_id).collect() } else { BTreeSet::new() };
             members.set(Duration::from_secs(10 * step), Slowness { heard_late, slow_peers });
         }
         members
@@ -120,7 +121,7 @@ mod tests {
         ];
         for (steps, raised, expect) in cases {
             let raised = Duration::from_secs(*raised);
-            let due = |me| after(me, &order, steps).patient_until(raised, &order, |_| true);
+            let due = |me| after(me, &order, steps).deferred_until(raised, &order, |_| true);
             assert_eq!([0, 1, 2].map(|me| due(me).as_secs()), *expect, "{steps:?}, {raised:?}");
         }
     }
@@ -129,7 +130,8 @@ mod tests {
     fn the_first_member_keeps_its_turn_if_it_has_one_peer_or_none_is_ready() {
         for (members, is_ready, expect) in [(3, true, 60), (3, false, 0), (2, true, 0)] {
             let order: Vec<_> = (0..members).map(member_id).collect();
-            let due = after(0, &order, &[&[0]]).patient_until(Duration::ZERO, &order, |_| is_ready);
+            let due =
+                after(0, &order, &[&[0]]).deferred_until(Duration::ZERO, &order, |_| is_ready);
             assert_eq!(due.as_secs(), expect, "{members} members, ready: {is_ready}");
         }
     }

@@ -147,9 +147,9 @@ impl StateIndex {
     }
 
     /// The ids in a topic that are not OK.
-    pub(super) fn ids_on(&self, topic: &str) -> impl Iterator<Item = Str> {
-        let on = self.slots.values().filter(move |slot| !slot.is_ok() && *slot.topic == *topic);
-        on.map(|slot| slot.id.clone())
+    pub(super) fn firing_ids(&self, topic: &str) -> impl Iterator<Item = Str> {
+        let firing = self.slots.values().filter(move |slot| !slot.is_ok() && *slot.topic == *topic);
+        firing.map(|slot| slot.id.clone())
     }
 
     pub(crate) fn len(&self) -> usize {

@@ -93,12 +93,15 @@ impl States {
         event.or_else(|| (level == Level::Ok).then(without_texts))
     }
 
-    /// The alerts that are on and match, ordered by topic and id. An imported alert in an anonymous
+    /// The firing alerts that match, ordered by topic and id. An imported alert in an anonymous
     /// topic belongs to the node of that topic.
-    pub(crate) fn alerts_on(&self, matches: impl Fn(&CurrentAlert) -> bool) -> Vec<CurrentAlert> {
+    pub(crate) fn firing_alerts(
+        &self,
+        matches: impl Fn(&CurrentAlert) -> bool,
+    ) -> Vec<CurrentAlert> {
         let with_origin = |mut alert: CurrentAlert| {
-            if let Some(task) =
-                AnonymousTopic::task_of(&alert.topic).filter(|_| alert.origin.task.is_empty())
+            if alert.origin.task.is_empty()
+                && let Some(task) = AnonymousTopic::task_of(&alert.topic)
             {
                 alert.origin.task = task.into();
                 alert.origin.source = Source::from(alert.topic.clone());
@@ -106,7 +109,7 @@ impl States {
             alert
         };
         let mut alerts: Vec<_> =
-            self.topics().alerts_on().map(with_origin).filter(matches).collect();
+            self.topics().firing_alerts().map(with_origin).filter(matches).collect();
         alerts.sort_by(|a, b| (&a.topic, &a.id).cmp(&(&b.topic, &b.id)));
         alerts
     }
@@ -177,9 +180,9 @@ impl States {
     /// Deletes a topic with its states. Returns the ids that were not OK.
     pub(super) fn delete_topic(&mut self, topic: &Str) -> Vec<Str> {
         self.topics.write().delete(topic);
-        let ids_on = self.index.ids_on(topic).collect();
+        let firing_ids = self.index.firing_ids(topic).collect();
         self.index.remove_topic(topic);
-        ids_on
+        firing_ids
     }
 
     /// Lists a topic in the API, even if it has no states.

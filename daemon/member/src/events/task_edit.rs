@@ -33,10 +33,10 @@ impl Events {
         let mut vacated = Vec::new();
         let mut carried = Vec::new();
         // Nodes may swap their topics, so everything is read before anything is written.
-        for alert in self.states.alerts_on(is_old) {
+        for alert in self.states.firing_alerts(is_old) {
             let node = edit.alerts.iter().find(|(old, _)| old.source == alert.origin.source);
             let Some((old, new)) = node else { continue };
-            let new = new.as_ref().filter(|_| !edit.out_of_reach.contains(&alert.origin));
+            let new = if edit.out_of_reach.contains(&alert.origin) { None } else { new.as_ref() };
             let Some(new) = new else {
                 ending.push(alert);
                 continue;

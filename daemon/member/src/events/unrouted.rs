@@ -1,4 +1,4 @@
-//! The alerts that are on, and that no handler of their topic has matched.
+//! The firing alerts that no handler of their topic has matched.
 
 use std::collections::BTreeSet;
 

@@ -207,7 +207,12 @@ mod tests {
         );
         drain(&mut outbox);
         let large = offer(1 << 20);
-        let count = (0..400).filter(|_| outbox.push(NOW, large.clone(), BYTES)).count();
+        let mut count = 0;
+        for _ in 0..400 {
+            if outbox.push(NOW, large.clone(), BYTES) {
+                count += 1;
+            }
+        }
         assert!((200..=256).contains(&count), "limited by size: {count}");
         drain(&mut outbox);
         assert_eq!(outbox.bytes, 0);

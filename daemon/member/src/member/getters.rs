@@ -156,8 +156,9 @@ impl Member {
     /// The pending events of a task, for a member that copies its state. Those of each queue are in
     /// order.
     pub fn waiting_offers(&self, task: &str) -> impl Iterator<Item = Offer> {
-        let of_task = self.pending().filter(move |pending| *pending.event.body.data.task == *task);
-        of_task.map(|PendingEvent { event, handler, worker, .. }| Offer {
+        let task_events =
+            self.pending().filter(move |pending| *pending.event.body.data.task == *task);
+        task_events.map(|PendingEvent { event, handler, worker, .. }| Offer {
             event,
             handler,
             is_sending: worker == Some(self.id),
@@ -207,7 +208,7 @@ impl Member {
         self.events.wait_reason(handler, id)
     }
 
-    /// The alerts that are on, and that none of the handlers of their topic matched: the topic and
+    /// The firing alerts that none of the handlers of their topic matched: the topic and
     /// the id of each.
     pub fn unrouted_alerts(&self) -> impl Iterator<Item = &(Str, Str)> {
         self.events.unrouted_alerts()
@@ -241,8 +242,8 @@ impl Member {
 
     /// The alerts that are not OK and match, one for each of their topics, also if their task is
     /// stopped.
-    pub fn alerts_on(&self, matches: impl Fn(&CurrentAlert) -> bool) -> Vec<CurrentAlert> {
-        self.events.states().alerts_on(matches)
+    pub fn firing_alerts(&self, matches: impl Fn(&CurrentAlert) -> bool) -> Vec<CurrentAlert> {
+        self.events.states().firing_alerts(matches)
     }
 
     pub fn specs(&self) -> &Specs {

@@ -20,6 +20,9 @@ use crate::view::Readiness;
 impl Member {
     /// Starts a member. Its first output saves the boot generation. `nonces` are for encrypting
     /// packets, and must come from the system's entropy in production.
+    ///
+    /// # Errors
+    /// [`Damaged`] if a stored row or a record of the journal cannot be decoded.
     pub fn new(
         config: Config,
         identity: Identity,

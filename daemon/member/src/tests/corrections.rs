@@ -118,7 +118,7 @@ fn tasks_and_groups_that_share_an_id_do_not_correct_each_other() {
 }
 
 #[test]
-fn an_alert_that_was_ended_stays_off() {
+fn an_alert_that_was_ended_stays_ok() {
     let mut world = cluster();
     raise(&mut world, &ALL, &alert(1, Critical));
     for n in ALL {
@@ -131,7 +131,7 @@ fn an_alert_that_was_ended_stays_off() {
 }
 
 #[test]
-fn an_alert_whose_topic_was_deleted_stays_off() {
+fn an_alert_whose_topic_was_deleted_stays_ok() {
     let mut world = cluster();
     raise(&mut world, &ALL, &alert(1, Critical));
     world.command(0, Command::DeleteTopic { topic: "cpu".into() }).unwrap();

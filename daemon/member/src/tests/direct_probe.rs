@@ -9,9 +9,9 @@ use crate::Input;
 
 const MOMENT: Duration = Duration::from_millis(100);
 
-fn status(world: &World, at: usize, of: usize) -> Status {
+fn status(world: &World, at: usize, peer: usize) -> Status {
     let view = world.member(at).cluster_view();
-    view.members.iter().find(|m| m.id == member_id(of)).expect("it is in the roster").status
+    view.members.iter().find(|m| m.id == member_id(peer)).expect("it is in the roster").status
 }
 
 fn hang_up(world: &mut World, at: usize, member: usize) {

@@ -47,8 +47,8 @@ fn start(world: &mut World, n: usize, nodes: &[&str], version: u64) {
 }
 
 /// Raises an event of a node on all members that are up.
-fn raise(world: &mut World, of: &str, version: u64, body: Body) {
-    let AlertTopics { source, is_anonymous, named, .. } = node(of);
+fn raise(world: &mut World, node_name: &str, version: u64, body: Body) {
+    let AlertTopics { source, is_anonymous, named, .. } = node(node_name);
     let topics: Vec<Str> =
         is_anonymous.then(|| source.name().clone()).into_iter().chain(named).collect();
     let body = Arc::new(Body { source, ..body });
@@ -60,7 +60,7 @@ fn raise(world: &mut World, of: &str, version: u64, body: Body) {
     }
 }
 
-/// Version 1 of the task runs, and each node has an alert on: `a`, `b` and so on.
+/// Version 1 of the task runs, and each node has a firing alert: `a`, `b` and so on.
 fn firing(members: usize, nodes: &[&str]) -> World {
     let mut world = World::cluster(members);
     for topic in ["x", "out"] {
@@ -68,8 +68,8 @@ fn firing(members: usize, nodes: &[&str]) -> World {
     }
     (0..members).for_each(|n| start(&mut world, n, nodes, 1));
     world.run(2 * SECOND);
-    for (of, id) in nodes.iter().zip(["a", "b"]) {
-        raise(&mut world, of, 1, Body::sample(id, Time(10)));
+    for (node_name, id) in nodes.iter().zip(["a", "b"]) {
+        raise(&mut world, node_name, 1, Body::sample(id, Time(10)));
     }
     world.run(SECOND);
     world.attempts.clear();
@@ -103,10 +103,10 @@ fn sent(world: &World) -> String {
     sorted(world.attempts.iter().map(line))
 }
 
-/// Topic, id and node of each alert that is on.
-fn on(world: &World, n: usize) -> String {
+/// Topic, id and node of each firing alert.
+fn still_firing(world: &World, n: usize) -> String {
     let topics = world.member(n).topics();
-    let alerts = topics.alerts_on();
+    let alerts = topics.firing_alerts();
     sorted(
         alerts.map(|alert| format!("{} {} {}", alert.topic, alert.id, alert.origin.source.node())),
     )
@@ -118,7 +118,7 @@ fn sorted(lines: impl Iterator<Item = String>) -> String {
     lines.join(", ")
 }
 
-/// The edit, what is sent, and what is on afterwards.
+/// The edit, what is sent, and what is firing afterwards.
 const EDITS: &[(Nodes, &str, &str)] = &[
     (&[("2i x", "2i x")], "", "alert2 a alert2, x a alert2"),
     (&[("2i x", "")], "alert2 a OK v1-alert2, x a OK receiver", ""),
@@ -132,7 +132,7 @@ const EDITS: &[(Nodes, &str, &str)] = &[
 
 #[test]
 fn alerts_follow_an_edit_whenever_each_member_learns_of_it() {
-    for (nodes, wanted_sent, wanted_on) in EDITS {
+    for (nodes, wanted_sent, wanted_firing) in EDITS {
         for (members, apart) in [(1, 0), (3, 0), (3, 100), (3, 700), (3, 20_000)] {
             let old: Vec<_> = nodes.iter().map(|(old, _)| *old).collect();
             let mut world = firing(members, &old);
@@ -144,7 +144,7 @@ fn alerts_follow_an_edit_whenever_each_member_learns_of_it() {
             let case = format!("{nodes:?} on {members} members, {apart} ms apart");
             assert_eq!(sent(&world), *wanted_sent, "{case}");
             for n in 0..members {
-                assert_eq!(on(&world, n), *wanted_on, "{case}");
+                assert_eq!(still_firing(&world, n), *wanted_firing, "{case}");
             }
         }
     }
@@ -152,7 +152,7 @@ fn alerts_follow_an_edit_whenever_each_member_learns_of_it() {
 
 #[test]
 fn a_member_that_was_down_sends_nothing_again() {
-    for (nodes, wanted_sent, wanted_on) in EDITS {
+    for (nodes, wanted_sent, wanted_firing) in EDITS {
         for synced_for in [0, 10] {
             let old: Vec<_> = nodes.iter().map(|(old, _)| *old).collect();
             let mut world = firing(3, &old);
@@ -165,7 +165,7 @@ fn a_member_that_was_down_sends_nothing_again() {
             world.run(40 * SECOND);
             assert_eq!(sent(&world), *wanted_sent, "{nodes:?} {synced_for}");
             for n in 0..3 {
-                assert_eq!(on(&world, n), *wanted_on, "{nodes:?} {synced_for}");
+                assert_eq!(still_firing(&world, n), *wanted_firing, "{nodes:?} {synced_for}");
             }
         }
     }
@@ -216,7 +216,7 @@ fn a_node_without_recoveries_sends_none() {
     world.attempts.clear();
     edit(&mut world, 0, &[("2i x", "")]);
     world.run(SECOND);
-    assert_eq!((sent(&world), on(&world, 0)), (String::new(), String::new()));
+    assert_eq!((sent(&world), still_firing(&world, 0)), (String::new(), String::new()));
 }
 
 #[test]

@@ -138,8 +138,8 @@ fn edits_on_two_sides_of_a_partition_converge() {
         let stamps = |conflict: Conflict| (conflict.winner.member, conflict.loser.member);
         (0..3).map(|n| conflicts(n).into_iter().map(stamps).collect::<Vec<_>>()).collect()
     };
-    let of_both = vec![(member_id(1), member_id(0))];
-    assert_eq!(named(&world), vec![of_both; 3], "every member names the edit that lost");
+    let winner_and_loser = vec![(member_id(1), member_id(0))];
+    assert_eq!(named(&world), vec![winner_and_loser; 3], "every member names the edit that lost");
     let delete = Command::DeleteHandler { topic: "cpu".into(), id: "h".into() };
     assert_eq!(world.command(2, delete), Ok(Done::Ok));
     world.run(SECOND);
@@ -407,8 +407,8 @@ fn two_members_that_removed_each_other_stay_apart_until_one_is_added() {
     world.run(SECOND);
     world.cut.extend([(0, 1), (1, 0)]);
     world.run(20 * SECOND);
-    for (by, of) in [(0, 1), (1, 0)] {
-        let remove = Command::RemoveMember { id: member_id(of) };
+    for (by, removed) in [(0, 1), (1, 0)] {
+        let remove = Command::RemoveMember { id: member_id(removed) };
         assert_eq!(world.command(by, remove), Ok(Done::Removed { handed_over: false }));
     }
     world.cut.clear();

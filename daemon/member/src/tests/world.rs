@@ -406,10 +406,10 @@ impl World {
                     body.len()
                 );
                 let (header, request) = decode_request(call.path(), &body).expect("our own");
-                let port = to.ends_with(":9091");
-                let target = self.node_of(&to).filter(|to| self.reaches(n, *to));
-                let Some(target) = target.filter(|_| port) else {
-                    let error = if target.is_some() {
+                let reached = self.node_of(&to).filter(|to| self.reaches(n, *to));
+                let target = if to.ends_with(":9091") { reached } else { None };
+                let Some(target) = target else {
+                    let error = if reached.is_some() {
                         CallError::NotRpc("HTTP 404".into())
                     } else {
                         CallError::Unreachable("connection refused".into())

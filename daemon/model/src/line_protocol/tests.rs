@@ -306,12 +306,12 @@ fn lines() -> impl Strategy<Value = String> {
 /// Scanning the rest of the body for each line would take seconds here.
 #[test]
 fn a_body_of_lines_without_points_is_read_once_and_takes_no_memory() {
-    let of_empty_body = read(b"", Precision::Nanos).expect("it is valid").capacity();
+    let empty_capacity = read(b"", Precision::Nanos).expect("it is valid").capacity();
     for line in ["\n", "#\n"] {
         let body = line.repeat((1 << 20) / line.len());
         let points = read(body.as_bytes(), Precision::Nanos).expect("nothing is wrong with it");
         assert!(points.is_empty());
-        assert_eq!(points.capacity(), of_empty_body);
+        assert_eq!(points.capacity(), empty_capacity);
     }
 }
 

@@ -134,15 +134,16 @@ impl Queue {
             return None;
         }
         let is_free = credits > 0 || running == 0 || self.stagger_end().is_none();
-        let fresh = self.fresh.first().filter(|_| is_free && running < self.parallel);
-        let retry = self.due.first().filter(|_| self.retries_running < self.parallel);
+        let fresh = if is_free && running < self.parallel { self.fresh.first() } else { None };
+        let retry = if self.retries_running < self.parallel { self.due.first() } else { None };
         fresh.into_iter().chain(retry).min().copied()
     }
 
     /// When one more first attempt may start in addition to the running ones.
     fn stagger_end(&self) -> Option<Duration> {
         let is_short = self.fresh.len() <= DeliveryLimits::SHORT_QUEUE;
-        self.pacing.ordered_until.filter(|_| is_short).max(self.pacing.staggered_until)
+        let ordered_until = if is_short { self.pacing.ordered_until } else { None };
+        ordered_until.max(self.pacing.staggered_until)
     }
 
     pub(super) fn start_next(&mut self, shared: &Shared) -> Attempt {
@@ -279,10 +280,8 @@ impl Queue {
         let next_retry = self.backing_off.first().map(|(until, _)| *until);
         let deadline = self.oldest_idle().map(|(_, entry)| entry.deadline);
         let is_waiting = !self.fresh.is_empty() && self.pacing.running < self.parallel;
-        [next_retry, deadline, self.busy_until, self.stagger_end().filter(|_| is_waiting)]
-            .into_iter()
-            .flatten()
-            .min()
+        let stagger_end = if is_waiting { self.stagger_end() } else { None };
+        [next_retry, deadline, self.busy_until, stagger_end].into_iter().flatten().min()
     }
 
     pub(super) fn cancel(&mut self, key: u128, shared: &mut Shared) -> bool {

@@ -429,8 +429,9 @@ fn any_mix_of_outcomes_keeps_the_order_per_id_and_ends_every_event() {
         }
         assert_eq!(ended.len() as u128, offered, "seed {seed}");
         let delivered = |id: &str| {
-            let of_id = ended.iter().filter(|f| &*f.event.body.id == id && f.end == End::Delivered);
-            of_id.map(|f| f.key).collect::<Vec<_>>()
+            let deliveries =
+                ended.iter().filter(|f| &*f.event.body.id == id && f.end == End::Delivered);
+            deliveries.map(|f| f.key).collect::<Vec<_>>()
         };
         for id in 0..5 {
             assert!(delivered(&format!("id{id}")).is_sorted(), "seed {seed}: order of id{id}");

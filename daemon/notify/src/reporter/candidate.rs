@@ -31,7 +31,7 @@ pub struct Candidate {
     pub(super) is_suspended: bool,
     /// When `wait` began to run, in event time.
     began: Time,
-    /// For a fallback: the handlers whose receivers have not taken the alert.
+    /// For a fallback: the handlers whose receivers have not accepted the alert.
     pub(super) failed: Vec<HandlerName>,
     /// The level that the alert's conditions give, or OK if the handler does not match that level.
     /// It is below the level of `event` while the alert is recovering.
@@ -64,7 +64,7 @@ pub struct SavedAlert {
 pub enum WaitReason {
     /// The handler is a `fallback`, and the named handler sends the alert. That may change at the
     /// given time, if there is one.
-    Taken(Str, Option<Time>),
+    LeftToOther(Str, Option<Time>),
     /// The alert with this id inhibits it.
     Inhibited(Str),
     /// A silence, which ends at this time.
@@ -100,7 +100,7 @@ impl<'a> Situation<'a> {
 }
 
 /// Returns a reason if this is a fallback, and another handler tells someone of the alert.
-pub(super) fn taken(
+pub(super) fn left_to_other(
     facts: &Facts<'_>,
     policy: &Policy,
     event: &Event,
@@ -111,7 +111,7 @@ pub(super) fn taken(
     }
     let other = responsible_for(facts.handlers, event, failed, facts.now)?;
     let until = other.policy().and_then(|policy| policy.next_boundary(facts.now));
-    Some(WaitReason::Taken(other.name().handler, until))
+    Some(WaitReason::LeftToOther(other.name().handler, until))
 }
 
 impl Candidate {
@@ -207,7 +207,7 @@ impl Candidate {
         let is_same_level = !self.has_ended && self.event.body.level == event.body.level;
         let peak = Some(Arc::clone(self.worst()))
             .filter(|worst| is_owed && worst.body.level > event.body.level);
-        let due = self.due.filter(|_| is_owed);
+        let due = if is_owed { self.due } else { None };
         let cause = if is_same_level { self.cause } else { Arc::clone(event) };
         let released = self.released.filter(|released| released.body.level <= event.body.level);
         Self { event: Arc::clone(event), cause, peak, due, released, has_ended: false, ..self }
@@ -247,15 +247,16 @@ impl Candidate {
         }
         // A fallback keeps what it has reported.
         if reported == Level::Ok
-            && let Some(taken) = taken(facts, policy, &self.event, &self.failed)
+            && let Some(reason) = left_to_other(facts, policy, &self.event, &self.failed)
         {
-            return Some(taken);
+            return Some(reason);
         }
         if let Some(cause) = facts.inhibitions.cause_of(&self.event) {
             return Some(WaitReason::Inhibited(cause.clone()));
         }
-        let acknowledgement = facts.acknowledgements.covering(&self.event);
-        if let Some(acknowledgement) = acknowledgement.filter(|_| policy.after.is_some()) {
+        if policy.after.is_some()
+            && let Some(acknowledgement) = facts.acknowledgements.covering(&self.event)
+        {
             return Some(WaitReason::Acknowledged(acknowledgement.author.clone()));
         }
         let since = if self.is_suspended { facts.now } else { self.since };
@@ -350,7 +351,7 @@ impl WaitReason {
             Self::Silenced(at) | Self::Escalation(at) | Self::Wait(at) | Self::Interval(at) => {
                 Some(*at)
             }
-            Self::Taken(_, until) | Self::OffDuty(until) => *until,
+            Self::LeftToOther(_, until) | Self::OffDuty(until) => *until,
             Self::Inhibited(_) | Self::Acknowledged(_) | Self::Recovering | Self::Delivery => None,
         }
     }
@@ -360,7 +361,7 @@ impl fmt::Display for WaitReason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let until = self.until().unwrap_or_default().truncate(model::Duration::from_secs(1));
         match self {
-            Self::Taken(handler, _) => write!(f, "left to the handler {handler}"),
+            Self::LeftToOther(handler, _) => write!(f, "left to the handler {handler}"),
             Self::Inhibited(cause) => write!(f, "inhibited by {cause}"),
             Self::OffDuty(None) => f.write_str("the handler's last date has passed"),
             Self::Silenced(_) => write!(f, "silenced until {until}"),

@@ -61,7 +61,7 @@ impl Reporter {
     pub(super) fn compose_last(&self, facts: &Facts<'_>, group: &Group) -> Option<Message> {
         let mut last = message::compose(facts, self.resolver(group)?.handler.policy()?, group)?;
         let text =
-            format!("The handler {} was deleted. Its alerts may still be on.", group.handler);
+            format!("The handler {} was deleted. Its alerts may still be firing.", group.handler);
         Arc::make_mut(&mut last.event.body).message = text.into();
         Arc::make_mut(last.event.group.as_mut()?).has_own_message = true;
         Some(last)
@@ -70,7 +70,10 @@ impl Reporter {
     /// The deleted handler that has to resolve the incident of a group. It must not if another
     /// handler has opened the same incident, as after a change of its name.
     fn resolver(&self, group: &Group) -> Option<&Deleted> {
-        let deleted = self.deleted.get(&group.handler).filter(|_| group.level != Level::Ok)?;
+        if group.level == Level::Ok {
+            return None;
+        }
+        let deleted = self.deleted.get(&group.handler)?;
         let has_incident = |other: &Handler| {
             let key = GroupKey::new(&other.spec().topic, &other.spec().id, &group.id);
             other.shares_receiver_with(&deleted.handler)

@@ -132,7 +132,7 @@ impl Group {
             && now < self.heard_at.plus(MAX_LAG)
     }
 
-    /// The alerts that were reported as on, and that the handler no longer matches.
+    /// The alerts that were reported as firing, and that the handler no longer matches.
     pub(super) fn gone(&self) -> impl Iterator<Item = &ReportedAlert> {
         let reported = self.report.iter().flat_map(|report| &report.alerts);
         reported

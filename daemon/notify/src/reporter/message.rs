@@ -68,7 +68,7 @@ impl Line {
     /// Gives the alert all of its tags, or those that the receiver identifies it by.
     fn set_tags(&mut self, group: &Group, keeps_tags: bool) {
         let reported = group.reported(&self.event.body.id).filter(|alert| alert.level != Level::Ok);
-        let kept = reported.filter(|_| keeps_tags).and_then(|alert| alert.tags.clone());
+        let kept = if keeps_tags { reported.and_then(|alert| alert.tags.clone()) } else { None };
         let data = &mut Arc::make_mut(&mut Arc::make_mut(&mut self.event).body).data;
         data.tags = kept.unwrap_or_else(|| data.alert_tags().to_tags());
     }
@@ -96,7 +96,7 @@ pub(super) fn compose(facts: &Facts<'_>, policy: &Policy, group: &Group) -> Opti
 
     lines.sort_by_key(|line| (Reverse(line.event.body.level), line.news.is_none()));
     let news: Vec<_> = lines.iter().filter_map(|line| line.news.clone()).collect();
-    let is_on = |event: &Event| {
+    let is_firing = |event: &Event| {
         let state = (facts.state)(&event.topic, &event.body.id);
         state.is_some_and(|state| state.body.level != Level::Ok)
     };
@@ -105,7 +105,7 @@ pub(super) fn compose(facts: &Facts<'_>, policy: &Policy, group: &Group) -> Opti
         was_missed: line.was_missed,
         is_recovering: line.is_recovering,
         text_from: line.text_from(facts.now),
-        has_left: line.event.body.level == Level::Ok && is_on(&line.event),
+        has_left: line.event.body.level == Level::Ok && is_firing(&line.event),
         event: Arc::new(Event {
             previous: group.reported_level(&line.event.body.id),
             ..Event::clone(&line.event)
@@ -160,16 +160,16 @@ fn occasion(policy: &Policy, group: &Group, lines: &[Line]) -> Occasion {
 /// The alerts that the receiver should have after the message, and those that end with it.
 fn lines(facts: &Facts<'_>, policy: &Policy, group: &Group) -> Vec<Line> {
     let situation = Situation::new(facts, policy);
-    let (missed, on): (Vec<&Candidate>, Vec<_>) =
+    let (missed, firing): (Vec<&Candidate>, Vec<_>) =
         group.candidates.values().partition(|candidate| candidate.has_ended);
 
     let mut lines = Vec::new();
-    for alert in on {
+    for alert in firing {
         let body = &alert.event.body;
         let reported = group.reported_level(&body.id);
         let level = alert.level(reported);
         let is_held = body.level > reported && alert.hold(&situation, reported).is_some();
-        if let Some(peak) = group.peak(alert).filter(|_| !is_held) {
+        if !is_held && let Some(peak) = group.peak(alert) {
             lines.push(Line::missed(peak, peak));
         } else if is_held || group.is_ahead(facts.now, &body.id, Some(body.position)) {
             lines.extend(as_reported(group, &alert.current(facts, body.level)));
@@ -197,8 +197,8 @@ fn lines(facts: &Facts<'_>, policy: &Policy, group: &Group) -> Vec<Line> {
         });
     }
 
-    // An alert that came and went is shown as on if nothing else is as bad. Otherwise it would page
-    // no one.
+    // An alert that came and went is shown as firing if nothing else is as bad. Otherwise it would
+    // page no one.
     let level = lines.iter().map(|line| line.event.body.level).max().unwrap_or_default();
     for alert in missed {
         let news = Some(Arc::clone(&alert.cause));
@@ -214,7 +214,7 @@ fn lines(facts: &Facts<'_>, policy: &Policy, group: &Group) -> Vec<Line> {
     lines
 }
 
-/// The alert as the receiver has it, if that is on.
+/// The alert as the receiver has it, if that is firing.
 fn as_reported(group: &Group, event: &Arc<Event>) -> Option<Line> {
     let reported = group.reported(&event.body.id).filter(|alert| alert.level != Level::Ok)?;
     let body =

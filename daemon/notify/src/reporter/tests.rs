@@ -349,7 +349,7 @@ fn a_silence_holds_back_first_messages_and_reminders_but_no_end() {
 }
 
 #[test]
-fn an_alert_that_is_still_on_is_sent_when_the_hours_begin_and_its_end_at_any_time() {
+fn an_alert_that_is_still_firing_is_sent_when_the_hours_begin_and_its_end_at_any_time() {
     let steps = ["1h a1=C a2=C", "2h a2=O", "20h a1=O"];
     check(
         r#""notify": {"during": "Mon-Fri 09:00-18:00 Europe/Berlin"}"#,

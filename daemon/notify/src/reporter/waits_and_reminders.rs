@@ -39,16 +39,16 @@ impl Group {
             candidate.event.body.level < self.reported_level(&candidate.event.body.id)
         };
         let has_improved = self.gone().next().is_some() || self.candidates.values().any(is_better);
-        self.improved_at = self.improved_at.or(Some(facts.now)).filter(|_| has_improved);
-        let on = self.candidates.values().map(|candidate| self.next_for(situation, candidate));
+        self.improved_at = if has_improved { self.improved_at.or(Some(facts.now)) } else { None };
+        let firing = self.candidates.values().map(|candidate| self.next_for(situation, candidate));
         let ended = self.gone().map(|alert| self.next_for_gone(facts, policy, alert));
-        let refresh = policy.refresh.filter(|_| self.level != Level::Ok);
+        let refresh = if self.level == Level::Ok { None } else { policy.refresh };
         let refresh = refresh.map(|every| Next::Message(self.reported_at.plus(every)));
         let is_uncertain = self.report.as_ref().is_some_and(|report| report.is_uncertain);
         let repair = is_uncertain.then(|| Next::Message(self.heard_at.plus(SYNC_TIME)));
         let mut is_due = false;
         let mut look_at = Vec::new();
-        for next in on.chain(ended).chain(refresh).chain(repair) {
+        for next in firing.chain(ended).chain(refresh).chain(repair) {
             match next {
                 Next::Message(at) if at.max(self.not_before) <= facts.now => is_due = true,
                 Next::Message(at) => look_at.push(at.max(self.not_before)),
@@ -95,9 +95,8 @@ impl Group {
         if candidate.waits_for_condition(self.reported_level(id)) {
             return Some(WaitReason::Recovering);
         }
-        let hold = candidate
-            .hold(situation, self.reported_level(id))
-            .filter(|_| level > self.reported_level(id));
+        let reported = self.reported_level(id);
+        let hold = if level > reported { candidate.hold(situation, reported) } else { None };
         Some(hold.unwrap_or_else(|| match self.next_for(situation, candidate) {
             Next::Message(at) if at > facts.now && at == self.next_message(policy) => {
                 WaitReason::Interval(at)
@@ -172,7 +171,7 @@ impl Group {
         let waited = if is_new { alert.eligible(policy).plus(policy.wait) } else { facts.now };
         Next::Message(match self.level {
             Level::Ok => waited,
-            of_group if level > of_group => facts.now,
+            group_level if level > group_level => facts.now,
             _ => waited.max(self.next_message(policy)),
         })
     }

@@ -20,6 +20,9 @@ pub struct Matchers(Vec<Matcher>);
 
 impl Matchers {
     /// Each text has one or more matchers.
+    ///
+    /// # Errors
+    /// If a matcher is malformed, or the matchers exceed a limit.
     pub fn parse<'a>(texts: impl IntoIterator<Item = &'a str>) -> Result<Self, InvalidMatcher> {
         let mut all = Self::default();
         texts.into_iter().try_for_each(|text| all.add_text(text))?;
@@ -27,6 +30,9 @@ impl Matchers {
     }
 
     /// Reads a search, which has matchers among words and quoted phrases. Returns those, too.
+    ///
+    /// # Errors
+    /// If a matcher is malformed, or the matchers exceed a limit.
     pub fn parse_search(text: &str) -> Result<(Self, Vec<String>), InvalidMatcher> {
         let mut all = Self::default();
         let mut words = Vec::new();
@@ -47,6 +53,10 @@ impl Matchers {
     }
 
     /// Adds the tags of the form `{host: web*}`.
+    ///
+    /// # Errors
+    /// If a pattern is malformed, or the matchers exceed a limit. The tags before it have been
+    /// added.
     pub fn add_patterns(&mut self, tags: &BTreeMap<String, String>) -> Result<(), InvalidMatcher> {
         for (name, pattern) in tags {
             let text = format!("{name}={pattern}");

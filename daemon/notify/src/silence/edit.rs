@@ -43,6 +43,10 @@ impl Silence {
     }
 
     /// Applies an edit. If that takes a new silence, it gets `new_id`.
+    ///
+    /// # Errors
+    /// [`InvalidSilence::Ended`] if the silence is over, and [`InvalidSilence::EndInPast`] if it
+    /// would be. Otherwise those of [`Self::validate`], for the result.
     pub fn edit(
         &self,
         edit: SilenceEdit,

@@ -74,9 +74,9 @@ fn alerts_of(c: &Context<'_>) -> Result<Vec<Value>, String> {
         }
         alert
     };
-    let on = current.map(|labels| alert(labels, "startsAt", body.time.minus(body.duration)));
+    let firing = current.map(|labels| alert(labels, "startsAt", body.time.minus(body.duration)));
     let ended = previous.map(|labels| alert(labels, "endsAt", body.time));
-    Ok(on.into_iter().chain(ended).collect())
+    Ok(firing.into_iter().chain(ended).collect())
 }
 
 /// The labels of the alert at a level. `None` for OK.

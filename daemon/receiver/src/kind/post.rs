@@ -93,7 +93,10 @@ fn check_use_of_endpoint(options: &Options) -> Result<(), String> {
     options.map("headers").try_for_each(|(name, _)| check_header_for_endpoint(name))
 }
 
-/// Fails for a header by which a proxy may route a request to another server.
+/// Checks the name of a header that is to be sent to a configured endpoint.
+///
+/// # Errors
+/// If a proxy may route a request to another server by this header.
 pub fn check_header_for_endpoint(name: &str) -> Result<(), String> {
     let lower = name.to_ascii_lowercase().replace('_', "-");
     let routes = matches!(&*lower, "host" | "x-host" | "forwarded" | "x-rewrite-url")

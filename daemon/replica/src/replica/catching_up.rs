@@ -15,14 +15,14 @@ pub(super) struct CatchingUp {
     /// `None` before the first step, and between two stages.
     pub(super) stage: Option<CatchUp>,
     /// Writes that were missed before this time need no repair when the phase ends.
-    pub(super) settled: Instant,
+    pub(super) repaired_until: Instant,
 }
 
 impl Replica {
     /// Lets the task go on with its own state, after reading what that state lacks.
     pub(super) fn go_on(&mut self, now: Now) -> Phase {
         // With a stall still to pass, the clock stays, so that `advance_clock` skips that time.
-        if self.blind.is_none() {
+        if self.unwitnessed_stall.is_none() {
             self.move_clock_to_inbox(now);
         }
 
@@ -34,7 +34,7 @@ impl Replica {
             let was_down =
                 self.state.missed.is_some_and(|missed| missed.origin != SnapshotOrigin::Peer);
             let deadline = if was_down && self.spec.reads_results { now + HEAD_START } else { now };
-            Phase::CatchingUp(Box::new(CatchingUp { deadline, stage: None, settled: now }))
+            Phase::CatchingUp(Box::new(CatchingUp { deadline, stage: None, repaired_until: now }))
         } else {
             if self.spec.settings.has_run {
                 self.state.task.lack_history_before(self.state.began, self.state.began);
@@ -130,9 +130,11 @@ impl Replica {
             // or they would all read it, too.
             if phase.stage.as_ref().is_some_and(|stage| stage.past().is_none()) {
                 phase.deadline = instant + GAP_BUDGET;
-                // The read includes the writes that are overdue or were dropped.
-                phase.settled = instant + GRACE;
+                // The read includes the writes that are overdue or were dropped. `lacking_of` looks
+                // back by `GRACE`, and must not find them again.
+                phase.repaired_until = instant + GRACE;
                 self.inbox.overflow = None;
+                // The stage takes the task up to the present, and its clock goes on from there.
                 self.clock = now;
             }
         }

@@ -1,7 +1,6 @@
 //! Decides if a task is behind, or has to wait until that is known.
 
 use std::cmp::Reverse;
-
 use std::time::Duration;
 
 use member::{Confirmation, Input};
@@ -13,37 +12,42 @@ use crate::Instant;
 use crate::contact::Stall;
 use crate::lag::Cause;
 use crate::state_search::{Ask, Search};
-use crate::timing::{GRACE, HELD_UP, MAX_WAIT, NO_ANSWER, STALL_PATIENCE};
+use crate::timing::{ARRIVAL_TIME, GRACE, MAX_WAIT, NO_ANSWER, STALL_EXTRA_WAIT};
 use crate::write_log::{Dbrp, Overdue, Trust, WriteLog};
 
 impl Replica {
     /// Decides what the task may do next, by what its member knows about writes.
     pub fn check(&mut self, now: Instant, log: &WriteLog) {
         // The process may have stalled, and the log has not noticed yet. Until it has, it cannot
-        // say which writes are overdue.
-        if log.contact.stalls.is_overdue(now) && !self.is_quiet() {
-            self.cleared_until = Instant::START;
+        // say which writes are missing. A task that is not live goes on to `ask`, or it would never
+        // start in a process that keeps stalling.
+        if log.contact.stalls.is_overdue(now) && self.is_live() {
+            self.may_run_until = Instant::START;
             return;
         }
 
-        self.cleared_until = Instant::NEVER;
+        self.may_run_until = Instant::NEVER;
         self.trust = if self.fills_gaps() { log.trust(self.dbrps()) } else { Trust::FULL };
         self.check_polls(now, log);
-        self.outage_until = log.outage_until(self.dbrps()).filter(|until| *until > self.settled);
-        self.blind = self.blind_time(log);
+        self.outage_until =
+            log.outage_until(self.dbrps()).filter(|until| *until > self.repaired_until);
+        self.unwitnessed_stall = self.find_unwitnessed_stall(log);
 
         self.inbox.sort(log);
         if let Some(overflow) = self.inbox.overflow
-            && !self.is_quiet()
+            && self.is_live()
             && self.delay(now) > MAX_WAIT
         {
-            // The task needs a repair anyway, and these writes would keep it from the present.
+            // The task has lost points anyway, and is later than other members wait for. The writes
+            // before that loss would only keep it from the present.
             self.inbox.drop_until(overflow.until);
         }
 
         // A copy can include writes that reach this member only later. They must not count twice.
-        while let Some(next) =
-            self.inbox.first().filter(|_| !self.is_quiet() && !self.inbox.has_begun())
+        // A write that has begun is finished, because a state includes only whole writes.
+        while self.is_live()
+            && !self.inbox.has_begun()
+            && let Some(next) = self.inbox.first()
             && log.known.is_before(next.fingerprint, &self.state.includes)
         {
             self.inbox.pop();
@@ -51,8 +55,7 @@ impl Replica {
 
         // A task falls behind only if there is something to repair it from: another member with the
         // same input, or InfluxDB.
-        if !self.is_quiet() && (self.is_compared(log) || self.has_gap(log) || self.reads_overflow())
-        {
+        if self.is_live() && (self.is_compared(log) || self.has_gap(log) || self.reads_overflow()) {
             match self.cause(now, log) {
                 Some(cause) => self.transition(Event::FellBehind(now, cause, log)),
                 None => self.wait_for_comparison(log),
@@ -66,8 +69,8 @@ impl Replica {
             self.tell(|id| Input::TaskConfirmed(id, Confirmation::Pending));
         }
 
-        if self.is_quiet() {
-            self.cleared_until = Instant::START;
+        if !self.is_live() {
+            self.may_run_until = Instant::START;
             self.ask(now, log);
             return;
         }
@@ -78,7 +81,7 @@ impl Replica {
         }
     }
 
-    /// Holds the task before the writes that are logged but have not reached its inbox, which
+    /// Makes the task wait for the writes that are logged but have not reached its inbox, which
     /// happens if the driver logs them on another thread. Call it after [`Replica::check`], with
     /// the number of the last write that has certainly been passed on.
     pub fn wait_for_writes_after(&mut self, number: u64, log: &WriteLog) {
@@ -89,24 +92,25 @@ impl Replica {
                 polls.until = None;
             }
             if write.kind != WriteKind::Gap {
-                self.cleared_until = self.cleared_until.min(log.known.first_seen(*write));
+                self.may_run_until = self.may_run_until.min(log.known.first_seen(*write));
             }
         }
     }
 
-    /// The value of [`Replica::blind`].
-    fn blind_time(&self, log: &WriteLog) -> Option<Stall> {
+    /// The value of [`Replica::unwitnessed_stall`].
+    fn find_unwitnessed_stall(&self, log: &WriteLog) -> Option<Stall> {
         let stall = log.contact.stall.as_ref()?;
-        let is_blind = Instant::from(self.clock) < stall.times.end
+        let must_be_skipped = Instant::from(self.clock) < stall.times.end
             && stall.length() >= NO_ANSWER
             && !(stall.is_witnessed && self.is_compared(log));
-        is_blind.then(|| stall.clone())
+        must_be_skipped.then(|| stall.clone())
     }
 
     /// True if the task cannot make up for the last stall: InfluxDB has given up on the writes of
     /// that time, or queries were due in it.
     fn has_stalled(&self, log: &WriteLog) -> bool {
-        let recent = log.contact.stall.as_ref().filter(|stall| stall.times.end > self.settled);
+        let recent =
+            log.contact.stall.as_ref().filter(|stall| stall.times.end > self.repaired_until);
         recent.is_some_and(|stall| self.spec.is_batch() || stall.length() > MAX_WAIT)
     }
 
@@ -141,15 +145,15 @@ impl Replica {
 
     /// The writes to one database that this task lacks, oldest first.
     fn lacking_of(&self, dbrp: &Dbrp, log: &WriteLog) -> impl Iterator<Item = Overdue> {
-        // Writes that were under way when the task settled count: other members will handle them.
-        log.overdue(dbrp, self.settled - GRACE).filter(|write| {
+        // Writes that were under way at the last repair count: other members will handle them.
+        log.overdue(dbrp, self.repaired_until - GRACE).filter(|write| {
             !log.known.is_before(write.fingerprint, &self.state.includes)
                 && (self.fills_gaps() || !log.known.is_gap(write.fingerprint))
         })
     }
 
     fn cause(&self, now: Instant, log: &WriteLog) -> Option<Cause> {
-        let has_returned = log.contact.returned > Some(self.settled);
+        let has_returned = log.contact.returned > Some(self.repaired_until);
         if log.contact.has_peers() && self.has_stalled(log) {
             Some(Cause::Stall)
         } else if log.contact.has_peers() && has_returned {
@@ -171,11 +175,11 @@ impl Replica {
     }
 
     pub(super) fn fall_behind(&mut self, now: Instant, cause: Cause, log: &WriteLog) -> Phase {
-        // The search begins after the writes that were held up have arrived, so that the copy
+        // The search begins after the writes that were delayed have arrived, so that the copy
         // includes them.
-        let are_writes_held_up = matches!(cause, Cause::Stall | Cause::CutOff);
-        let begin = if are_writes_held_up { now + HELD_UP } else { now };
-        let extra = if matches!(cause, Cause::Stall) { STALL_PATIENCE } else { Duration::ZERO };
+        let are_writes_delayed = matches!(cause, Cause::Stall | Cause::CutOff);
+        let begin = if are_writes_delayed { now + ARRIVAL_TIME } else { now };
+        let extra = if matches!(cause, Cause::Stall) { STALL_EXTRA_WAIT } else { Duration::ZERO };
 
         // Members start a task at different moments, so the first one may lack a write that another
         // one has.
@@ -186,23 +190,23 @@ impl Replica {
             self.outputs.push_back(Output::FellBehind(cause));
         }
 
-        Phase::Behind {
-            search: Search::repairing(begin, extra, log.last_shared(self.dbrps())).into(),
-            gap_began: log.gap_began(self.dbrps()).filter(|_| self.has_gap(log)),
-        }
+        let search = Search::repairing(begin, extra, log.last_shared(self.dbrps()));
+        let gap_began = if self.has_gap(log) { log.gap_began(self.dbrps()) } else { None };
+        Phase::Behind { search: search.into(), gap_began }
     }
 
-    /// Holds whatever came after a write that is overdue, or after the last comparison has expired.
+    /// Makes all inputs wait that came after an overdue write, or after the last comparison has
+    /// expired.
     fn wait_for_comparison(&mut self, log: &WriteLog) {
         if self.has_gap(log) {
             // The write that has ended a gap may seem older than the gap, if another member got it
             // first.
-            self.cleared_until = Instant::START;
+            self.may_run_until = Instant::START;
             return;
         }
         let overdue =
             self.dbrps().iter().filter_map(|dbrp| Some(self.lacking_of(dbrp, log).next()?.since));
-        self.cleared_until = overdue.fold(log.contact.cleared_until(), Instant::min);
+        self.may_run_until = overdue.fold(log.contact.may_run_until(), Instant::min);
     }
 
     /// True if the events that the task raises now may be false, should its member be cut off.
@@ -252,7 +256,7 @@ impl Replica {
     pub(super) fn standing(&self, now: Instant, log: &WriteLog) -> Standing {
         let lacking = self.lacking(log);
         let is_starting = matches!(self.phase, Phase::Starting { .. });
-        let was_cut_off = self.is_behind() && log.contact.returned > Some(self.settled);
+        let was_cut_off = self.is_behind() && log.contact.returned > Some(self.repaired_until);
         let missed = lacking.filter(|write| self.is_behind() && write.since + GRACE < now).count();
         Standing {
             is_starting,

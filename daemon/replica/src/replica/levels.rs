@@ -4,14 +4,15 @@ use engine::{Agreement, World};
 use member::{Now, TopicLevels};
 
 use super::{Phase, Replica};
-use crate::timing::GRACE;
+use crate::timing::{GRACE, NO_ANSWER};
 
 impl Replica {
     /// Handles [`member::Output::CompareLevels`]. Call [`Replica::check`] first.
     pub fn compare_levels(&mut self, now: Now, levels: &TopicLevels, world: &dyn World) {
         let is_delayed = self.delay(now.into()) > GRACE;
-        let is_running = matches!(self.phase, Phase::Running) && !self.is_held(now.into());
-        if is_running && !is_delayed && self.progress().is_warm {
+        let has_waited_long = self.may_run_until + NO_ANSWER <= now.into();
+        let is_running = matches!(self.phase, Phase::Running);
+        if is_running && !is_delayed && !has_waited_long && self.progress().is_warm {
             let agreement = self.agreement();
             self.state.task.compare_levels(now.wall, levels, agreement, world);
         }

@@ -88,7 +88,7 @@ impl Replica {
                 self.go_on(now)
             }
             (Loading, Event::Loaded(now)) => self.go_on(now),
-            (CatchingUp(phase), Event::CaughtUp) => self.run_from(phase.settled),
+            (CatchingUp(phase), Event::CaughtUp) => self.run_from(phase.repaired_until),
             (Running, Event::FellBehind(now, cause, log)) => self.fall_behind(now, cause, log),
             // No member is better, so this one goes on, and the others copy it.
             (&Behind { gap_began, .. }, Event::NoCopy(now, log)) => {
@@ -144,8 +144,8 @@ impl Replica {
         self.run_from(asked_at)
     }
 
-    pub(super) fn run_from(&mut self, settled: Instant) -> Phase {
-        self.settled = settled;
+    pub(super) fn run_from(&mut self, repaired_until: Instant) -> Phase {
+        self.repaired_until = repaired_until;
         self.resume_polling();
         Phase::Running
     }

@@ -36,8 +36,13 @@ impl Replica {
         self.inbox.has_begun()
     }
 
-    /// Returns the state for member `from`, or else the reply. Check and step first.
-    /// The task must have been given all writes up to `last`.
+    /// Returns the state for member `from`. Check and step first. The task must have been given all
+    /// writes up to `last`.
+    ///
+    /// # Errors
+    /// The reply to send instead: [`StateReply::Absent`] if this member has no state of use,
+    /// [`StateReply::NotReady`] if its task is starting or behind, and [`StateReply::Running`] if
+    /// the state was not wanted or is not ready yet.
     pub fn serve(
         &self,
         now: Now,
@@ -56,7 +61,7 @@ impl Replica {
             // The caller should wait for this state, and not read the same points itself.
             Phase::CatchingUp(_) => return Err(StateReply::Running),
             // The caller compares the two standings to decide which task goes on.
-            _ => return Err(StateReply::Quiet(self.standing(Instant::from(now), log))),
+            _ => return Err(StateReply::NotReady(self.standing(Instant::from(now), log))),
         }
 
         // A gap has a place in the log, so a copy would seem to include its points.

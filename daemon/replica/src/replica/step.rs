@@ -1,4 +1,4 @@
-//! Gives a task its points, timeouts and responses, as far as they are cleared.
+//! Gives a task its points, timeouts and responses, as far as no write is missing.
 //!
 //! The task has its own clock. It gets each write at the time when the first member got it, and
 //! each timer at the time when that was due. So a delay changes no result.
@@ -29,7 +29,7 @@ impl Replica {
         if self.is_catching_up() {
             return self.catch_up(now, limit, world);
         }
-        if self.cleared_until > Instant::START {
+        if self.may_run_until > Instant::START {
             self.advance_clock(now);
         }
         let has_stepped = self.handle_next_input(now, limit, world);
@@ -40,7 +40,8 @@ impl Replica {
             // them first.
             Phase::Stopping(Stop::Restart) => self.state.task.suspend(now.wall, world),
             _ if !self.inbox.is_empty() => {}
-            // Held points go on in time slices, because `stop` would pass on all of them at once.
+            // Points that wait in nodes go on in time slices, because `stop` would pass on all of
+            // them at once.
             Phase::Stopping(Stop::Remove) if self.state.task.holds_input() => {
                 self.state.task.release_early(now.wall, world);
                 return true;
@@ -73,7 +74,7 @@ impl Replica {
             self.next_timer(now).filter(|timer| self.inbox.is_empty() || self.is_trusted(*timer));
         let inputs = self.inbox.first_time().into_iter().chain(timer.map(|timer| timer.at));
         let polled_until = self.polls.map(PollProgress::clock_limit);
-        let next = inputs.chain(polled_until).fold(self.cleared_until, Instant::min);
+        let next = inputs.chain(polled_until).fold(self.may_run_until, Instant::min);
 
         // Polled points move the clock themselves, each to its own time.
         let stands_at_poll = self.polls.is_some() && next <= self.clock.into();
@@ -82,13 +83,13 @@ impl Replica {
         }
 
         // Nobody knows when the writes of this stall came, so it must not count as silence. The
-        // clock waits at its start until all of it is cleared.
-        if let Some(blind) = self.blind.take_if(|blind| blind.times.start < next) {
-            self.move_clock(blind.times.start, now);
-            if blind.times.end < self.cleared_until {
-                self.skip_stall(&blind, now);
+        // clock waits at its start until the task may run past its end.
+        if let Some(stall) = self.unwitnessed_stall.take_if(|stall| stall.times.start < next) {
+            self.move_clock(stall.times.start, now);
+            if stall.times.end < self.may_run_until {
+                self.skip_stall(&stall, now);
             } else {
-                self.cleared_until = blind.times.start;
+                self.may_run_until = stall.times.start;
             }
             self.advance_clock(now);
             return;
@@ -136,7 +137,7 @@ impl Replica {
     }
 
     fn answer(&mut self, world: &dyn World) -> bool {
-        let next = self.answers.pop_front_if(|(at, ..)| *at < self.cleared_until);
+        let next = self.answers.pop_front_if(|(at, ..)| *at < self.may_run_until);
         let Some((_, token, answer)) = next else { return false };
         self.state.task.handle_answer(self.clock.wall, token, answer, world);
         true
@@ -144,8 +145,10 @@ impl Replica {
 
     pub(super) fn next_timer(&self, now: Now) -> Option<Timer> {
         // A task that is stopping may have dropped its points.
-        let is_running = matches!(self.phase, Phase::Running);
-        let due = self.state.task.poll_timeout().filter(|_| is_running)?;
+        if !matches!(self.phase, Phase::Running) {
+            return None;
+        }
+        let due = self.state.task.poll_timeout()?;
         Some(Timer { due, at: Instant::from_wall(due, now) })
     }
 
@@ -154,7 +157,7 @@ impl Replica {
         !self.inbox.has_begun()
             && self.inbox.first_polled().is_none()
             && !self.awaits_poll(timer)
-            && timer.at < self.cleared_until
+            && timer.at < self.may_run_until
             && self.inbox.first_time().is_none_or(|time| timer.at <= time)
     }
 
@@ -202,18 +205,16 @@ impl Replica {
             let waits = timer.due <= now.wall && !(self.is_next(timer) && self.is_trusted(timer));
             if waits { again() } else { timer.at }
         });
-        let is_waiting = self.cleared_until <= now.into() || self.push_awaits_poll(now);
+        let is_waiting = self.may_run_until <= now.into() || self.push_awaits_poll(now);
         timer.into_iter().chain(is_waiting.then(again)).min()
     }
 
     fn take_points(&mut self, now: Now, limit: usize, world: &dyn World) -> bool {
         let is_restarting = matches!(self.phase, Phase::Stopping(Stop::Restart));
-        let is_clear = self.inbox.first_time().is_some_and(|time| time < self.cleared_until);
-        let Some(write) = self.inbox.first().filter(|_| is_clear) else {
-            return false;
-        };
+        let may_run = self.inbox.first_time().is_some_and(|time| time < self.may_run_until);
+        let Some(write) = self.inbox.first() else { return false };
         // A task that restarts leaves its points for the next start.
-        if limit == 0 || is_restarting {
+        if !may_run || limit == 0 || is_restarting {
             return false;
         }
 

@@ -123,7 +123,7 @@ impl Lab {
             format!("m,host={host} v={}i,n={second}i {time}\n", second / 23 % 2)
         };
         let is_due = self.second.is_multiple_of(50);
-        let late = (self.second.saturating_sub(49)..=self.second).filter(|_| is_due);
+        let late = if is_due { self.second.saturating_sub(49)..self.second + 1 } else { 0..0 };
         late.map(|second| line("late", second)).chain([line("a", self.second)]).collect()
     }
 
@@ -151,8 +151,8 @@ impl Lab {
             let points = self.store();
             let dbrp = dbrp();
             let now = at(Instant::from(self.now()) + Duration::from_millis(100));
-            if let Some(replica) =
-                self.replica.as_mut().filter(|_| matches!(self.fault, None | Some(Fault::Overflow)))
+            if matches!(self.fault, None | Some(Fault::Overflow))
+                && let Some(replica) = &mut self.replica
             {
                 let print = fingerprint(&dbrp, self.second, &[]);
                 let write = self.log.add(Instant::from(now), &dbrp, self.way, print);
@@ -371,7 +371,7 @@ fn a_gap_that_cannot_be_read_is_reported_and_the_task_goes_on() {
     lab.restart(&stored);
     let expected = Gap { from: stored.times.taken, until: lab.now().wall, why: "no route".into() };
     assert_eq!(lab.gaps, [expected]);
-    assert!(lab.replica.is_some_and(|replica| !replica.is_quiet()));
+    assert!(lab.replica.is_some_and(|replica| replica.is_live()));
 }
 
 #[test]
@@ -537,7 +537,7 @@ fn the_write_that_ends_a_gap_waits_for_it_even_if_another_member_got_it_first() 
     let write = log.add(here, &dbrp(), WriteKind::Subscription, 7);
     replica.handle_points(Points { write, points: Arc::new([]), bytes: 1 });
     replica.check(here, &log);
-    assert!(!replica.is_quiet());
+    assert!(replica.is_live());
     while replica.step(at(here), 1, &Topic::default()) {}
     assert_eq!(replica.take_freed(), 0);
 }

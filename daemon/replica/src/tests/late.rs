@@ -1,4 +1,4 @@
-//! Writes come late, because they are held up or because the process stalls.
+//! Writes come late, because they are delayed or because the process stalls.
 
 use super::*;
 

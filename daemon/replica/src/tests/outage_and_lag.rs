@@ -115,7 +115,7 @@ impl Site {
             log.handle_probe(now, &dbrp, if is_down { Probe::Unreachable } else { Probe::Nothing });
         }
         let is_due = replica.poll_timeout(at(now)).is_some_and(|due| due <= now);
-        if is_due || log.is_in_doubt(now) {
+        if is_due || log.needs_checks(now) {
             self.work(at(now));
         }
     }

@@ -89,7 +89,7 @@ fn the_events_from_the_history_of_a_stand_in_can_be_withdrawn() {
 }
 
 #[test]
-fn held_up_writes_from_before_the_restart_of_the_source_are_not_handled_again() {
+fn delayed_writes_from_before_the_restart_of_the_source_are_not_handled_again() {
     for (is_paused, writes_after) in [(true, 0), (true, 2), (false, 0), (false, 2)] {
         let mut cluster = Cluster::start(3);
         cluster.hosts[0].is_paused = is_paused;

@@ -22,10 +22,13 @@ use self::handlers::HandlerPlan;
 use self::report::{Files, Report};
 use self::scope::Scope;
 use super::files::{self, Parse};
-use super::notes::{self, alerts_on, lacking_history};
+use super::notes::{self, firing_alerts, lacking_history};
 use super::ready;
 use crate::tasks::Tasks;
 
+/// # Errors
+/// [`TaskError::Invalid`] if the set or any file is invalid, with a line for each mistake; then
+/// nothing has changed. If storing fails, some changes may have been made, and the error says so.
 pub async fn apply(
     tasks: &Tasks,
     request: &ApplyRequest,
@@ -52,7 +55,7 @@ pub async fn apply(
 
     let changed = task_plan.changed_tasks();
     for task in &changed {
-        let note = alerts_on::note_for_edit(tasks, task).await;
+        let note = firing_alerts::note_for_edit(tasks, task).await;
         applied.notes.extend(note.map(|note| format!("task {}: {note}", task.id)));
     }
     applied

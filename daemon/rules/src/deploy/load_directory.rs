@@ -72,7 +72,7 @@ impl Loader {
         self.errors.lock().len()
     }
 
-    /// Returns the first [`MAX_SHOWN`] errors.
+    /// Returns the first `MAX_SHOWN` errors.
     pub fn errors(&self) -> Vec<LoadError> {
         self.errors.lock().iter().take(MAX_SHOWN).cloned().collect()
     }

@@ -40,11 +40,15 @@ pub fn states(tasks: &Tasks) -> Vec<ManagedState> {
             Some((Fault::NotConfigured, finding.to_string()))
         };
         let (fault, error) = stopped.or_else(unconfigured).unzip();
-        let streams = task.dbrps.iter().filter(|_| task.kind == TaskKind::Stream);
+        let databases = if task.kind == TaskKind::Stream {
+            task.dbrps.iter().map(|dbrp| dbrp.db.clone()).collect()
+        } else {
+            Vec::new()
+        };
         Some(ManagedState {
             is_ready: task.status == TaskStatus::Disabled || is_running,
             is_elsewhere: run.is_elsewhere,
-            databases: streams.map(|dbrp| dbrp.db.clone()).collect(),
+            databases,
             fault,
             error: error.unwrap_or_default(),
             ..state
@@ -54,6 +58,9 @@ pub fn states(tasks: &Tasks) -> Vec<ManagedState> {
 }
 
 /// Makes the valid changes of tasks and templates, and returns a rejection for each invalid one.
+///
+/// # Errors
+/// If the valid changes cannot be shared or stored. A task that does not start is only logged.
 pub async fn apply_changes(
     tasks: &Tasks,
     changes: Vec<ManagedChange>,
@@ -135,7 +142,7 @@ fn build_managed(
     };
     let mut new = TaskDefinition { template_id, ..task::build(tasks, request, right)? };
     let plan = tasks.check_script(&new)?.plan;
-    let influxdb = influxdb.filter(|_| plan.influxdbs().next().is_some());
+    let influxdb = if plan.influxdbs().next().is_some() { influxdb } else { None };
     new.managed = Some(Box::new(Management { revision, prefix, influxdb }));
     confine(plan, &new)?;
     task::check_before_storing(tasks, &new)?;

@@ -1,6 +1,6 @@
 //! The notes that `kapacitor define` and `kapacitor apply` print about a task that was accepted.
 
-pub(crate) mod alerts_on;
+pub(crate) mod firing_alerts;
 pub(crate) mod lacking_history;
 
 use std::slice;
@@ -18,7 +18,7 @@ use crate::tasks::Tasks;
 pub async fn for_task(tasks: &Tasks, id: &str, asks_influxdb: bool) -> Vec<String> {
     let Some((task, _)) = tasks.task(id) else { return Vec::new() };
     if task.status == TaskStatus::Disabled && !asks_influxdb {
-        return alerts_on::note_for_disabled(tasks, id).await.into_iter().collect();
+        return firing_alerts::note_for_disabled(tasks, id).await.into_iter().collect();
     }
     let findings = if asks_influxdb {
         findings_with_influxdb(tasks, &task).await
@@ -26,12 +26,15 @@ pub async fn for_task(tasks: &Tasks, id: &str, asks_influxdb: bool) -> Vec<Strin
         inspect::findings::examine(tasks, &task, None)
     };
     let mut notes: Vec<String> = findings.iter().map(ToString::to_string).collect();
-    let checked = tasks.check_script(&task).ok().filter(|_| tasks.runner.cluster().align_windows);
-    let windows = checked.iter().flat_map(|checked| checked.plan.unaligned_windows());
-    let windows = windows.map(|(node, every)| format!("{node} to multiples of {every}"));
-    let windows = windows.collect::<Vec<_>>().join(", ");
-    if !windows.is_empty() {
-        notes.push(format!("in a cluster windows without align() are anchored: {windows}"));
+    if tasks.runner.cluster().align_windows
+        && let Ok(checked) = tasks.check_script(&task)
+    {
+        let windows = checked.plan.unaligned_windows().into_iter();
+        let windows = windows.map(|(node, every)| format!("{node} to multiples of {every}"));
+        let windows = windows.collect::<Vec<_>>().join(", ");
+        if !windows.is_empty() {
+            notes.push(format!("in a cluster windows without align() are anchored: {windows}"));
+        }
     }
     notes.extend(note_shared_id(tasks, &task));
     notes.extend(likely_mistakes(tasks, &task));

@@ -63,7 +63,7 @@ async fn wait_for_member(
         StateRequest { task: task.id.as_str().into(), key, needs: None, read: None, since: None };
     let is_starting = |reply| match reply {
         StateReply::Absent => true,
-        StateReply::Quiet(standing) => standing.is_starting && !reads_history,
+        StateReply::NotReady(standing) => standing.is_starting && !reads_history,
         StateReply::Running | StateReply::State(_) => false,
     };
     while tasks

@@ -17,6 +17,10 @@ use crate::tasks::loaded::LOADED;
 use crate::tasks::{TASKS, TEMPLATES, Tasks};
 
 /// Tasks come last, so that their first alerts find the handlers and silences.
+///
+/// # Errors
+/// If the backup cannot be decoded, or the definitions cannot be shared or stored. Handlers and
+/// silences may have been added by then. A task that does not start is only logged.
 pub async fn restore(tasks: &Tasks, backup: &Backup) -> TaskResult<Restored> {
     let specs = block_in_place(|| specs(backup))?;
     let edits = block_in_place(|| edits(backup))?;

@@ -13,6 +13,11 @@ use crate::tasks::Tasks;
 use crate::tasks::commit::Edit;
 
 /// Defines a task, and starts it if it is enabled. Returns its id.
+///
+/// # Errors
+/// [`TaskError::Invalid`] if the id is in use or the definition is invalid, and
+/// [`TaskError::Forbidden`] if `right` does not permit it. After [`TaskError::Failed`], the task
+/// may be stored although it does not run.
 pub async fn create(tasks: &Tasks, request: TaskRequest, right: &HostRight) -> TaskResult<String> {
     let _changing = tasks.begin_change().await;
     if tasks.task(&request.id).is_some() {
@@ -27,6 +32,9 @@ pub async fn create(tasks: &Tasks, request: TaskRequest, right: &HostRight) -> T
 }
 
 /// Checks that a task could be defined and started, without changing anything.
+///
+/// # Errors
+/// As [`create`], except that an id may be in use.
 pub fn check(tasks: &Tasks, request: TaskRequest, right: &HostRight) -> TaskResult {
     tasks.runner.check(&build(tasks, request, right)?)
 }
@@ -76,6 +84,9 @@ pub(super) fn build(
 
 /// Changes the fields that the request sets, and returns the task's id. A running task uses a
 /// new script from its next start.
+///
+/// # Errors
+/// [`TaskError::NotFound`] if the task does not exist, and otherwise as [`create`].
 pub async fn patch(
     tasks: &Tasks,
     id: &str,
@@ -191,6 +202,9 @@ fn patched(
 }
 
 /// Enables a task, and starts it without its state on all members.
+///
+/// # Errors
+/// As [`patch`].
 pub async fn reload(tasks: &Tasks, id: &str, right: &HostRight) -> TaskResult {
     let _changing = tasks.begin_change().await;
     let (old, _) = tasks.task(id).ok_or_else(|| TaskError::NotFound("no task exists".into()))?;
@@ -205,6 +219,9 @@ pub async fn reload(tasks: &Tasks, id: &str, right: &HostRight) -> TaskResult {
 }
 
 /// Succeeds even if the task does not exist.
+///
+/// # Errors
+/// [`TaskError::Failed`] if the deletion cannot be shared or stored.
 pub async fn delete(tasks: &Tasks, id: &str) -> TaskResult {
     let _changing = tasks.begin_change().await;
     tasks.commit(vec![Edit::DeleteTask(id.to_owned())]).await

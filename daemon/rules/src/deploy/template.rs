@@ -14,6 +14,10 @@ use crate::tasks::Tasks;
 use crate::tasks::commit::Edit;
 
 /// Validates a new template without storing it.
+///
+/// # Errors
+/// [`TaskError::Invalid`] if the id or the script is invalid, and [`TaskError::Forbidden`] if
+/// `right` does not permit what the script does.
 pub fn build(tasks: &Tasks, id: &str, script: &str, right: &HostRight) -> TaskResult<TaskTemplate> {
     let id = id_or_new("template", id)?;
     let now = clock::now();
@@ -38,6 +42,9 @@ pub fn build(tasks: &Tasks, id: &str, script: &str, right: &HostRight) -> TaskRe
     })
 }
 
+/// # Errors
+/// Those of [`build`], [`TaskError::Invalid`] if the id is in use, and [`TaskError::Failed`] if the
+/// template cannot be shared or stored.
 pub async fn create(
     tasks: &Tasks,
     request: TaskRequest,
@@ -52,7 +59,11 @@ pub async fn create(
     Ok(template)
 }
 
-/// Changes a template and all of its tasks, and restarts the enabled ones. If one of them could
+/// Changes a template and all of its tasks, and restarts the enabled ones.
+///
+/// # Errors
+/// [`TaskError::NotFound`] if the template does not exist, [`TaskError::Failed`] if the new id is
+/// in use, and otherwise as [`create`]. If one of its tasks would be invalid or forbidden, or could
 /// not start, nothing changes.
 pub async fn patch(
     tasks: &Tasks,
@@ -150,6 +161,9 @@ pub(super) fn with_template(
 }
 
 /// Deletes a template, but not its tasks.
+///
+/// # Errors
+/// [`TaskError::Failed`] if the deletion cannot be shared or stored.
 pub async fn delete(tasks: &Tasks, id: &str) -> TaskResult {
     let _changing = tasks.begin_change().await;
     tasks.commit(vec![Edit::DeleteTemplate(id.to_owned())]).await

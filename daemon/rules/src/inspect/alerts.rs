@@ -18,7 +18,8 @@ const MAX_LISTED: usize = 10_000;
 pub struct LiveAlerts {
     /// The pending alerts in the order in which they are due, then the inhibited ones.
     pub held: Vec<HeldAlert>,
-    /// The task and the id of each alert that is on although its data has stopped, and since when.
+    /// The task and the id of each alert that is firing although its data has stopped, and since
+    /// when.
     pub without_data: Vec<((Str, Str), Time)>,
     /// True if there are too many alerts, or a member did not respond.
     pub is_incomplete: bool,

@@ -22,10 +22,14 @@ pub fn find(tasks: &Tasks) -> Vec<Disagreement> {
     let mut found = Vec::new();
     for task in tasks.enabled() {
         let Ok(CheckedScript { plan, .. }) = tasks.check_script(&task) else { continue };
-        let why = "its windows are not aligned: add .align(), or set align-windows";
-        let unaligned = plan.unaligned_windows().into_iter().filter(|_| !aligns);
-        let nodes = plan.disagreeing().into_iter().chain(unaligned.map(|(node, _)| (node, why)));
-        found.extend(nodes.map(|(node, why)| Disagreement { task: task.id.clone(), node, why }));
+        let mut nodes = plan.disagreeing();
+        if !aligns {
+            let why = "its windows are not aligned: add .align(), or set align-windows";
+            nodes.extend(plan.unaligned_windows().into_iter().map(|(node, _)| (node, why)));
+        }
+        for (node, why) in nodes {
+            found.push(Disagreement { task: task.id.clone(), node, why });
+        }
         found.truncate(MAX_DISAGREEMENTS);
     }
     found

@@ -148,7 +148,11 @@ fn missing<'a>(
     for Dbrp { db, rp } in dbrps {
         let whole_policy = DataName { database: db, policy: rp, measurement: "" };
         let Some(database) = all.get(db) else {
-            let finding = missing_data(&format!("database {db:?}"), db, all.keys());
+            let mut finding = missing_data(&format!("database {db:?}"), db, all.keys());
+            // InfluxDB lists only the databases that the login may use.
+            if nearest(db, all.keys().map(String::as_str)).is_none() {
+                finding.remedy.push_str(". If it exists, let the login read it");
+            }
             found.push((whole_policy, finding));
             continue;
         };

@@ -138,6 +138,9 @@ async fn local_fields(
 }
 
 /// Returns the data of an `httpOut` node, or `None` if no such node is running.
+///
+/// # Errors
+/// [`TaskError::Failed`] if the task runs elsewhere, and no member that runs it answers.
 pub async fn http_out(tasks: &Tasks, id: &str, name: &str) -> TaskResult<Option<String>> {
     if tasks.is_elsewhere(id) {
         return ask_about(tasks, id, &LiveQuestion::HttpOut(id.into(), name.into())).await;

@@ -32,7 +32,7 @@ pub struct TaskInspection {
     pub nodes: Vec<NodeOutline>,
     /// `None` unless the requested alert is firing.
     pub judged: Option<JudgedValues>,
-    /// Set if the requested alert is on, although its data has stopped.
+    /// Set if the requested alert is firing, although its data has stopped.
     pub no_data_since: Option<Time>,
     /// `None` if the task is not running.
     pub usage: Option<Usage>,
@@ -117,7 +117,10 @@ pub(super) async fn read_here(tasks: &Tasks, request: InspectionRequest) -> Task
 
 fn unmatched(tasks: &Tasks, id: &str) -> Option<Unmatched> {
     let conditions = Vec::from_iter(tasks.runner.conditions(id));
-    let spec = &tasks.runner.handle(id).filter(|_| !conditions.is_empty())?.spec;
+    if conditions.is_empty() {
+        return None;
+    }
+    let spec = &tasks.runner.handle(id)?.spec;
     let has_arrived = |name: &Str| {
         spec.settings.dbrps.iter().any(|dbrp| tasks.runner.ingest.has_received(dbrp, name))
     };
@@ -129,6 +132,9 @@ fn unmatched(tasks: &Tasks, id: &str) -> Option<Unmatched> {
 
 /// Plans a task without running it. The vars are the script's defaults and the task's own
 /// values.
+///
+/// # Errors
+/// Those of [`Runner::plan`](runtime::runner::Runner::plan).
 pub fn plan_with_vars(
     tasks: &Tasks,
     task: &TaskDefinition,

@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use super::live::{self, LiveQuestion};
 use crate::tasks::Tasks;
 
-/// Maximum number of groups of one node. As many again may have an alert that is on or pending.
+/// Maximum number of groups of one node. As many again may have an alert that is firing or pending.
 const MAX_GROUPS: usize = 1_000;
 
 #[derive(Clone, Default, Serialize, Deserialize)]
@@ -80,6 +80,9 @@ pub fn known_tags<'a>(group: &'a Tags, state: &'a GroupState) -> &'a Tags {
 }
 
 /// Asks a member that runs the task. The inner error says why it does not run.
+///
+/// # Errors
+/// If the task runs elsewhere, and no member that runs it answers.
 pub async fn read(
     tasks: &Tasks,
     request: SeriesRequest,
@@ -101,7 +104,7 @@ pub(super) async fn read_here(
     }
     let drains_queue = request.drains_queue;
     let look = move |running: &RunningTask| SeriesState {
-        is_catching_up: running.replica.is_quiet(),
+        is_catching_up: !running.replica.is_live(),
         ..read_state(running.task(), &request, clock::now())
     };
     let state = if drains_queue {

@@ -50,6 +50,9 @@ impl From<Diagnostic> for Mistake {
 }
 
 /// The vars of a script with their defaults, in the order of their lines.
+///
+/// # Errors
+/// The first mistake in the script.
 pub fn declared_vars(runner: &Runner, script: &str) -> Result<Vec<(String, Var)>, Mistake> {
     let program = tick::parse(script)?;
     let mut vars = evaluate_draft(runner, &program, None)?.vars().clone();
@@ -58,6 +61,10 @@ pub fn declared_vars(runner: &Runner, script: &str) -> Result<Vec<(String, Var)>
 
 /// `vars` are in the stored format. The draft keeps to the databases and the namespace of
 /// the `current` task.
+///
+/// # Errors
+/// If the script or the vars are invalid, the script names another database, or it reads files that
+/// `right` does not permit.
 pub fn build(
     runner: &Runner,
     current: &TaskDefinition,
@@ -84,6 +91,9 @@ pub fn build(
 }
 
 /// The draft of a task that does not exist yet. Its script must name its databases.
+///
+/// # Errors
+/// If the id is invalid or the script names no database, and otherwise as [`build`].
 pub fn build_new(
     runner: &Runner,
     id: &str,
@@ -123,8 +133,8 @@ pub fn build_new(
     build(runner, &blank, script, vars, right)
 }
 
-/// Unlike [`script::evaluate`], it keeps the line of an error. Without `vars`, none is
-/// required.
+/// Unlike the evaluation of a defined task, it keeps the line of an error. Without `vars`,
+/// none is required.
 fn evaluate_draft(
     runner: &Runner,
     program: &Program,

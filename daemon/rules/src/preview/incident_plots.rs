@@ -29,7 +29,7 @@ const TIME_LIMIT: Elapsed = Elapsed::from_secs(10);
 const REST_FACTOR: u32 = 4;
 
 /// How long a viewer waits for a plot. The page asks again at its next refresh.
-const PATIENCE: Elapsed = Elapsed::from_secs(2);
+const VIEWER_TIMEOUT: Elapsed = Elapsed::from_secs(2);
 
 /// How long a plot is reused if it has failed, or if its range reaches beyond the present.
 const MAX_AGE: Elapsed = Elapsed::from_secs(30);
@@ -117,7 +117,7 @@ impl Plots {
 }
 
 impl Previews {
-    /// Returns within [`PATIENCE`]. A plot that takes longer is finished for the next call.
+    /// Returns within `VIEWER_TIMEOUT`. A plot that takes longer is finished for the next call.
     pub async fn plot(&self, task: &TaskDefinition, request: PlotRequest) -> IncidentPlot {
         if self.runner.influxdbs().names().is_empty() {
             return IncidentPlot::NoInfluxdb;
@@ -131,7 +131,7 @@ impl Previews {
             }
             match plot {
                 Some(plot) => return plot,
-                None if asked.elapsed() >= PATIENCE => return IncidentPlot::Waiting,
+                None if asked.elapsed() >= VIEWER_TIMEOUT => return IncidentPlot::Waiting,
                 None => tokio::time::sleep(CHECK_INTERVAL).await,
             }
         }

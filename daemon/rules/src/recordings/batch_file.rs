@@ -77,7 +77,7 @@ impl BatchReader {
         let mut this = Self { entries: Vec::new(), heads: BTreeMap::new() };
         for query in 0..archive.len() {
             let entry = archive.by_name(&query.to_string())?;
-            let start = entry.data_start().filter(|_| entry.compression() == Deflated);
+            let start = if entry.compression() == Deflated { entry.data_start() } else { None };
             let start = start.ok_or(io::Error::other(format!("entry {query} is not deflated")))?;
             // The entries are read side by side, so each needs a separate file handle.
             let mut file = File::open(path)?;
@@ -203,9 +203,12 @@ mod tests {
         let mut reader = BatchReader::open(&path).expect("opened");
         assert_eq!(reader.queries(), 3);
         for (query, n) in [(0, 0), (1, 0), (0, 1), (1, 1)] {
-            let (of, batch) = reader.read().expect("read").expect("there is one");
+            let (read_query, batch) = reader.read().expect("read").expect("there is one");
             let expect = &all[query][n];
-            assert_eq!((of, batch.tmax, &batch.points), (query, expect.tmax, &expect.points));
+            assert_eq!(
+                (read_query, batch.tmax, &batch.points),
+                (query, expect.tmax, &expect.points)
+            );
             assert_eq!((&batch.name, &batch.group), (&expect.name, &expect.group));
         }
         assert!(reader.read().expect("read").is_none());

@@ -201,6 +201,9 @@ impl<T: Clone + Serialize + DeserializeOwned + Send + 'static> Runs<T> {
     }
 
     /// Deletes a run. If it is running, stops it, and waits briefly so that its id can be reused.
+    ///
+    /// # Errors
+    /// If the stored list cannot be updated. The run then continues.
     pub fn delete(&self, id: &str) -> Result<Option<BackgroundRun<T>>, StoreError> {
         let mut known = self.known.lock();
         self.store.delete(self.table, id)?;

@@ -71,10 +71,10 @@ impl Tasks {
         built.map(|(built, _)| inline_handlers(&built, task)).unwrap_or_default()
     }
 
-    /// The alerts of a task that are on, one for each of their topics.
+    /// The firing alerts of a task, one for each of their topics.
     pub(crate) async fn alerts_of(&self, id: &str) -> Vec<CurrentAlert> {
         let id = Str::from(id);
-        let look = move |member: &Member| member.alerts_on(|alert| alert.origin.task == id);
+        let look = move |member: &Member| member.firing_alerts(|alert| alert.origin.task == id);
         self.runner.member.look(look).await.unwrap_or_default()
     }
 }

@@ -135,8 +135,10 @@ impl Tasks {
     /// The definition that a task has run with, if `new` is the first one to replace it.
     fn replaced_by(&self, new: &TaskDefinition) -> Option<TaskDefinition> {
         let known = self.definitions.lock();
-        let (old, _) =
-            known.tasks.get(&new.id).filter(|_| !known.replaced.contains_key(&new.id))?;
+        if known.replaced.contains_key(&new.id) {
+            return None;
+        }
+        let (old, _) = known.tasks.get(&new.id)?;
         (old.last_enabled.is_some() && !old.runs_like(new)).then(|| TaskDefinition::clone(old))
     }
 }

@@ -64,7 +64,10 @@ impl Tasks {
     /// True if this member should run a task that is being started. Ties that depend on other tasks
     /// are left to [`Self::follow_placement`].
     pub(super) async fn runs_here(&self, task: &TaskDefinition) -> bool {
-        let Some(changes) = self.shared.as_ref().filter(|_| self.spreads) else { return true };
+        if !self.spreads {
+            return true;
+        }
+        let Some(changes) = &self.shared else { return true };
         let ties = self.runner.plan(task).map(|plan| LocalTies {
             is_tied: plan.uses_inhibition()
                 || plan.loops_back()
@@ -86,7 +89,11 @@ impl Tasks {
 
     /// Moves tasks to and from this member as other members come and go.
     pub async fn follow_placement(self: Arc<Self>) {
-        while let Some(changes) = self.shared.as_ref().filter(|_| self.spreads) {
+        if !self.spreads {
+            return;
+        }
+        let Some(changes) = &self.shared else { return };
+        loop {
             let _ = timeout(MAX_INTERVAL, changes.placement.notified()).await;
             sleep(MIN_INTERVAL).await;
             let _changing = self.changing.lock().await;

@@ -33,7 +33,10 @@ impl Tasks {
     }
 
     pub(super) async fn start_on(&self, id: &str, occasion: Occasion) -> TaskResult {
-        let Some((task, _)) = self.task(id).filter(|_| !self.is_held()) else { return Ok(()) };
+        let Some((task, _)) = self.task(id) else { return Ok(()) };
+        if self.is_held() {
+            return Ok(());
+        }
         let runs_here = self.runs_here(&task).await;
         self.place(id, runs_here, occasion).await
     }
@@ -72,7 +75,7 @@ impl Tasks {
         started
     }
 
-    /// Restarts every running task, so that it sees the current [`ClusterInfo`].
+    /// Restarts every running task, so that it sees the current [`runtime::runner::ClusterInfo`].
     pub async fn restart_running(&self) {
         let _changing = self.changing.lock().await;
         for id in self.runner.running() {

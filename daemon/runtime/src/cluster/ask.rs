@@ -22,6 +22,9 @@ pub const INCIDENTS: &str = "incidents";
 pub const INCIDENT_DETAILS: &str = "incident-details";
 
 /// Queries one member. Returns its JSON response.
+///
+/// # Errors
+/// If the member does not answer within `deadline`, or refuses. The text is only to be shown.
 pub async fn ask(
     caller: &Caller,
     other: &Callee,
@@ -37,6 +40,9 @@ pub async fn ask(
 }
 
 /// Queries all other live members. Returns each member's JSON response or error.
+///
+/// # Errors
+/// Each member fails on its own, as in [`ask`]. The list is empty if this member is shutting down.
 pub async fn ask_others(
     member: &MemberHandle,
     caller: &Caller,

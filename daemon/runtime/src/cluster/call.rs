@@ -78,6 +78,10 @@ fn http2(tls: rustls::ClientConfig, unacknowledged: Duration) -> reqwest::Result
 
 impl Caller {
     /// Makes one call and waits at most `deadline` for the response.
+    ///
+    /// # Errors
+    /// [`CallError`] if there is no response. After [`CallError::Lost`], the peer may have carried
+    /// out the call. A refusal is an [`Answer`], not an error.
     pub async fn call(
         &self,
         to: &str,

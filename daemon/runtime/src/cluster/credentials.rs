@@ -39,6 +39,8 @@ impl KeysInUse {
 }
 
 impl Credentials {
+    /// # Errors
+    /// If TLS cannot be set up from the keys.
     pub fn new(configured: Vec<Key>, own: Key) -> anyhow::Result<Self> {
         let ring = if configured.is_empty() { vec![own.clone()] } else { configured.clone() };
         let tls = tls::keyed(&ring)?;
@@ -98,6 +100,9 @@ impl Credentials {
     }
 
     /// Accepts the cluster key, once, from a caller that has this code. Revokes any earlier code.
+    ///
+    /// # Errors
+    /// If TLS cannot be set up from the code. An earlier code then stays valid.
     pub fn invite(&self, code: Key) -> anyhow::Result<()> {
         let acceptor = tls::keyed(&[code])?.acceptor;
         self.acceptor.send_replace(acceptor.for_invitation(Instant::now() + INVITATION_LIFETIME));

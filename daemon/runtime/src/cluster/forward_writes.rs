@@ -53,6 +53,9 @@ impl Forwarder {
     }
 
     /// The members to forward writes to. Returns `None` if this one was removed from its cluster.
+    ///
+    /// # Errors
+    /// [`Gone`] if this member is shutting down.
     pub async fn others(&self, config: &Config) -> Result<Option<Arc<[Callee]>>, Gone> {
         if let Some(peers) = self.member.peers() {
             return Ok(Some(peers));
@@ -64,8 +67,11 @@ impl Forwarder {
         self.member.look(others).await
     }
 
-    /// Returns once every member that is up has accepted or missed the write. Fails if this member
-    /// has been removed without knowing it yet: the writer must then repeat the write elsewhere.
+    /// Returns once every member that is up has accepted or missed the write.
+    ///
+    /// # Errors
+    /// [`Removed`] if this member has been removed without knowing it yet. The writer must then
+    /// repeat the write elsewhere.
     pub async fn forward(
         &self,
         others: &[Callee],

@@ -60,6 +60,10 @@ pub async fn serve(listener: TcpListener, member: MemberHandle, ended: Arc<Close
 }
 
 /// Performs a push/pull. Returns the peer's address and its response.
+///
+/// # Errors
+/// If the peer cannot be reached or breaks off, with [`io::ErrorKind::TimedOut`] if it takes too
+/// long.
 pub async fn exchange(address: &str, question: &[u8]) -> io::Result<(SocketAddr, Vec<u8>)> {
     let exchange = async {
         let peer = resolve(address).await?;

@@ -186,12 +186,20 @@ impl MemberHandle {
     }
 
     /// Runs a command. Its effects are durable when this returns.
+    ///
+    /// # Errors
+    /// The [`CommandError`] with which the member rejects the command, or [`CommandError::Leaving`]
+    /// if it is shutting down. After [`CommandError::Unsaved`], the command has taken effect but is
+    /// not durable yet.
     pub async fn command(&self, command: Command) -> Result<Done, CommandError> {
         let answered = self.ask(|answer| Message::Command(command, Actor::current(), answer));
         answered.await.unwrap_or(Err(CommandError::Leaving("going down")))
     }
 
     /// Handles a call from a peer.
+    ///
+    /// # Errors
+    /// [`Gone`] if this member is shutting down. A refusal is an [`Answer`], not an error.
     pub async fn request(&self, header: Header, request: Request) -> Result<Answer, Gone> {
         self.ask(|answer| Message::Request(header, request, answer)).await.map_err(|_| Gone)
     }
@@ -202,6 +210,9 @@ impl MemberHandle {
     }
 
     /// Reads from the state machine, after all earlier messages have been handled.
+    ///
+    /// # Errors
+    /// [`Gone`] if this member is shutting down.
     pub async fn look<T: Send + 'static>(
         &self,
         look: impl FnOnce(&Member) -> T + Send + 'static,
@@ -209,8 +220,11 @@ impl MemberHandle {
         self.post_look(look).await.map_err(|_| Gone)
     }
 
-    /// Like [`Self::look`], but also waits until the state that was read is durable. Fails if the
-    /// disk rejects writes.
+    /// Like [`Self::look`], but also waits until the state that was read is durable.
+    ///
+    /// # Errors
+    /// [`CommandError::Disk`] or [`CommandError::Unsaved`] if the disk rejects writes, and
+    /// [`CommandError::Leaving`] if this member is shutting down.
     pub async fn look_durable<T: Send + 'static>(
         &self,
         look: impl FnOnce(&Member) -> T + Send + 'static,

@@ -77,6 +77,9 @@ impl Applied {
 
 impl Overrides {
     /// Loads the overrides. Those that conflict with the configuration are kept, and logged.
+    ///
+    /// # Errors
+    /// If the stored overrides cannot be read or decoded.
     pub fn open(base: Arc<Config>, store: Arc<Store>, member: &Member) -> Result<Self, StoreError> {
         let own = store.list(OVERRIDES)?.into_iter();
         let applied = Applied::new(&base, own.chain(shared(member)).collect());
@@ -155,6 +158,10 @@ impl Overrides {
     ///
     /// `prepare_influxdbs` checks the new `[[influxdb]]` elements, and returns the work that puts
     /// them into effect. That work runs only if the change is stored.
+    ///
+    /// # Errors
+    /// [`OverrideError::Request`] if the update or its result is invalid, or `prepare_influxdbs`
+    /// fails. [`OverrideError::Failed`] if the change cannot be shared or stored.
     pub async fn change<Work: Future<Output = ()>>(
         &self,
         member: &MemberHandle,

@@ -35,6 +35,9 @@ pub struct Dialer {
 
 impl Dialer {
     /// Succeeds if the expected member responds at the address.
+    ///
+    /// # Errors
+    /// [`Unanswered`] says why it did not: [`Unanswered::Silent`] if `deadline` passed.
     pub async fn probe(
         &self,
         service: Service,
@@ -77,6 +80,9 @@ impl Dialer {
 
 /// The client for probing other members' HTTP APIs. Like all traffic between members, it bypasses
 /// proxies.
+///
+/// # Errors
+/// If the HTTP client cannot be built.
 pub fn api_client() -> Result<reqwest::Client, connect::TlsError> {
     let client = http_client_builder(&Trust::All.into(), "kapacitord", &Guard::default())?;
     Ok(client.no_proxy().timeout(API_TIMEOUT).build()?)

@@ -6,6 +6,10 @@ use super::{TaskDefinition, TaskError, TaskResult};
 
 /// Keeps a task with a prefix within the topics and the InfluxDB of its namespace. InfluxDB then
 /// decides, by the login, what the task may read and write.
+///
+/// # Errors
+/// [`TaskError::Forbidden`] if the task has a node that only the cluster's namespace may use, or
+/// needs an InfluxDB that its namespace lacks.
 pub fn confine(plan: Plan, task: &TaskDefinition) -> TaskResult<Plan> {
     if task.prefix().is_empty() {
         return Ok(plan);

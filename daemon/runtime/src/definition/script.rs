@@ -22,6 +22,9 @@ pub struct CheckedScript {
 
 impl CheckedScript {
     /// Rejects handlers and files that the author has no permission for.
+    ///
+    /// # Errors
+    /// [`TaskError::Forbidden`], with everything in the script that needs the permission.
     pub fn permit(&self, right: &HostRight) -> TaskResult {
         let reads = self.plan.directories().map(|dir| format!("reads the files of {dir:?}"));
         let needs = reads.chain(actions(&self.plan).filter_map(|action| right.needed_by(&action)));
@@ -30,6 +33,9 @@ impl CheckedScript {
 
     /// Returns the dbrps of the script or those of the request. Exactly one of them must have some.
     /// `both` ends the error for having both, which the original words in two ways.
+    ///
+    /// # Errors
+    /// [`TaskError::Invalid`] if both have dbrps, or neither.
     pub fn dbrps_or(&self, requested: Vec<Dbrp>, both: &str) -> TaskResult<Vec<Dbrp>> {
         match (self.dbrps.is_empty(), requested.is_empty()) {
             (true, true) => Err(TaskError::Invalid("must specify dbrp".into())),
@@ -47,6 +53,9 @@ pub fn actions(plan: &Plan) -> impl Iterator<Item = Action> {
 }
 
 /// Parses and evaluates the script of a task.
+///
+/// # Errors
+/// [`TaskError::Invalid`] with the first mistake in the script or the vars.
 pub fn check(
     script: &str,
     vars: &Map<String, Json>,
@@ -56,6 +65,9 @@ pub fn check(
 }
 
 /// Parses and evaluates the script of a template, whose vars need no values.
+///
+/// # Errors
+/// [`TaskError::Invalid`] with the first mistake in the script.
 pub fn check_template(script: &str, udfs: &Functions) -> TaskResult<CheckedScript> {
     evaluate(script, None, udfs, None)
 }
@@ -77,8 +89,11 @@ pub(crate) fn evaluate(
     Ok(CheckedScript { plan, kind, dbrps: dbrps_in(&program) })
 }
 
-/// Validates the vars of a request, and converts them to the stored format. A var that the script
-/// does not declare is an error: after a typo, the default would silently apply.
+/// Validates the vars of a request, and converts them to the stored format.
+///
+/// # Errors
+/// [`TaskError::Invalid`] if the script or a value is invalid, or if the script does not declare a
+/// var: after a typo, the default would silently apply.
 pub fn normalize_vars(
     script: &str,
     vars: &Map<String, Json>,
@@ -93,6 +108,10 @@ pub fn normalize_vars(
 }
 
 /// Like [`normalize_vars`], but a var with a type need not be declared.
+///
+/// # Errors
+/// [`TaskError::Invalid`] if a value is invalid. A plain value also needs a valid script that
+/// declares it.
 pub fn typed_vars(
     script: &str,
     vars: &Map<String, Json>,

@@ -80,11 +80,11 @@ impl InfluxDbs {
                 if !database.measurements.contains(&**measurement) {
                     continue;
                 }
-                let of = format!("ON {} FROM {}", ident(name), ident(measurement));
+                let scope = format!("ON {} FROM {}", ident(name), ident(measurement));
                 let mut keys = Keys::default();
                 for client in clients.by_name.values() {
-                    keys.fields.extend(client.names(&format!("SHOW FIELD KEYS {of}")).await?);
-                    keys.tags.extend(client.names(&format!("SHOW TAG KEYS {of}")).await?);
+                    keys.fields.extend(client.names(&format!("SHOW FIELD KEYS {scope}")).await?);
+                    keys.tags.extend(client.names(&format!("SHOW TAG KEYS {scope}")).await?);
                 }
                 database.keys.insert(measurement.to_string(), keys);
             }
@@ -105,7 +105,7 @@ pub(super) async fn list(
     let has_policies = version != Version::Three;
     for full_name in client.databases(version).await? {
         let on = ident(&full_name);
-        let parts = full_name.split_once('/').filter(|_| !has_policies);
+        let parts = if has_policies { None } else { full_name.split_once('/') };
         let (name, policy) = parts.unwrap_or((&full_name, "autogen"));
         let database = all.entry(name.to_owned()).or_default();
         if !wanted.contains(name) {

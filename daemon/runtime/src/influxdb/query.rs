@@ -35,6 +35,10 @@ pub enum QueryError {
 }
 
 /// Runs a query. Keep the reservation for as long as the series are in use.
+///
+/// # Errors
+/// [`QueryError::NotReadOnly`] or [`QueryError::NotConfigured`] if the query is not sent, and
+/// [`QueryError::InfluxDb`] if it fails.
 pub async fn query(
     influxdbs: &InfluxDbs,
     query: Query,
@@ -47,6 +51,10 @@ pub async fn query(
 }
 
 /// Runs a query whose result may not fit in memory, passing the series to `take` chunk by chunk.
+///
+/// # Errors
+/// As [`query()`], [`QueryError::Stalled`] if a chunk takes too long, or the first error of `take`.
+/// Earlier series have been passed on by then.
 pub async fn query_in_parts<E: From<QueryError>>(
     influxdbs: &InfluxDbs,
     query: Query,
@@ -64,6 +72,9 @@ pub async fn query_in_parts<E: From<QueryError>>(
 
 /// Starts a query for a client, and returns the response unread. The query counts towards the limit
 /// only until then, so that a slow client cannot hold up the queries of tasks.
+///
+/// # Errors
+/// As [`query()`], until the response begins.
 pub async fn relay(
     influxdbs: &InfluxDbs,
     query: Query,

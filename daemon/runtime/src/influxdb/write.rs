@@ -1,7 +1,7 @@
 //! Writes the points of `influxDBOut` nodes to InfluxDB.
 //!
 //! Each database has a queue that is written in order. After a transient failure, points stay
-//! queued and are retried. Beyond [`max_waiting()`] the oldest are dropped. Points that InfluxDB
+//! queued and are retried. Beyond `max_waiting()` the oldest are dropped. Points that InfluxDB
 //! rejects permanently are dropped and logged.
 
 use std::collections::{BTreeMap, VecDeque};
@@ -301,7 +301,11 @@ impl Writer {
 
     pub fn status(&self) -> Vec<(Database, WriteStatus)> {
         let state = self.state();
-        state.queues.iter().map(|(of, queue)| (of.clone(), queue.status.clone())).collect()
+        state
+            .queues
+            .iter()
+            .map(|(database, queue)| (database.clone(), queue.status.clone()))
+            .collect()
     }
 
     /// Flushes the queues. An unreachable InfluxDB gets one more attempt, after which its points

@@ -1,6 +1,6 @@
 //! Reads the points that tasks lack from InfluxDB. [`replica::Replica`] decides which those are.
 //!
-//! Requests for the same measurements that come close together are served in one [`round`].
+//! Requests for the same measurements that come close together are served in one `round`.
 //! [`gap_probe`] finds the gaps of running tasks.
 
 mod budget;

@@ -39,7 +39,7 @@ impl Comparison {
         let mut others = Vec::new();
         let mut was_cut_off = false;
         let mut slowness = Slowness::default();
-        let mut was_in_doubt = false;
+        let mut needed_checks = false;
         loop {
             tokio::select! {
                 _ = ticks.tick() => {
@@ -64,18 +64,18 @@ impl Comparison {
                 slowness.clone_from(&found);
                 self.member.tell(Input::Slow(found));
             }
-            let (is_cut_off, is_in_doubt) = {
+            let (is_cut_off, needs_checks) = {
                 let log = self.log.read();
-                (log.contact.is_cut_off(), log.is_in_doubt(clock::instant()))
+                (log.contact.is_cut_off(), log.needs_checks(clock::instant()))
             };
             if was_cut_off != is_cut_off {
                 self.member.tell(Input::CutOff(is_cut_off));
             }
-            if was_in_doubt || is_in_doubt {
+            if needed_checks || needs_checks {
                 (self.recheck_tasks)();
             }
             was_cut_off = is_cut_off;
-            was_in_doubt = is_in_doubt;
+            needed_checks = needs_checks;
         }
     }
 

@@ -144,7 +144,7 @@ impl Ingest {
         routes.targets.insert(key, target);
     }
 
-    /// Like [`Self::connect`], for as long as the result lives.
+    /// Like `connect`, for as long as the result lives.
     pub fn tap(
         self: &Arc<Self>,
         key: TaskKey,

@@ -1,7 +1,7 @@
 //! Polls the databases that have neither a subscription nor a writer.
 //!
 //! [`replica::WriteLog`] has the list of polled databases, because tasks wait for their polls.
-//! This file runs a [`poller`] for each. [`cursor`] decides what a poll reads.
+//! This file runs a `poller` for each. `cursor` decides what a poll reads.
 
 mod cursor;
 mod poller;

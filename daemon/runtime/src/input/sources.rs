@@ -47,7 +47,10 @@ impl Sources {
             return self.subscriptions.sources(dbrp);
         }
         // A query would take an empty retention policy for the default one.
-        let name = self.influxdbs.likeliest_for(&dbrp.0).filter(|_| !dbrp.1.is_empty());
+        if dbrp.1.is_empty() {
+            return Vec::new();
+        }
+        let name = self.influxdbs.likeliest_for(&dbrp.0);
         name.iter().map(ToString::to_string).collect()
     }
 

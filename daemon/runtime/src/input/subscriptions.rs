@@ -1,6 +1,6 @@
 //! Maintains this member's subscriptions in every configured InfluxDB.
 //!
-//! Each `[[influxdb]]` has one task ([`syncs`]). It runs a pass at start-up, every
+//! Each `[[influxdb]]` has one task (`syncs`). It runs a pass at start-up, every
 //! `subscriptions-sync-interval`, on request, and when the cluster id changes. An unreachable
 //! InfluxDB blocks nothing: the pass is retried with backoff, and `/ready` and the metrics report
 //! the error.
@@ -8,7 +8,7 @@
 //! With `disable-subscriptions`, and for InfluxDB 2 and 3, which have no subscriptions, a pass only
 //! pings. A login that is no admin cannot subscribe either, which is no error.
 //!
-//! With UDP, each source has a separate port ([`udp_sockets`]).
+//! With UDP, each source has a separate port (`udp_sockets`).
 //!
 //! Over HTTP, each subscription gets a separate token, so that no one else can write as InfluxDB.
 //! Its destination URL is therefore a secret, and is never logged.
@@ -165,6 +165,10 @@ impl Subscriptions {
     }
 
     /// Runs a pass on every InfluxDB and waits for the results.
+    ///
+    /// # Errors
+    /// The error of the first pass that fails. The remaining InfluxDBs are then not asked for a
+    /// pass.
     pub async fn sync_now(&self) -> Result<(), String> {
         let names: Vec<String> = self.requests().keys().cloned().collect();
         for name in names {

@@ -33,7 +33,7 @@ pub(crate) const WRITE_TIMEOUT: Duration = Duration::from_secs(1);
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Admission {
     Queued,
-    /// The points are queued, but their writer should wait for [`TaskQueue::room`].
+    /// The points are queued, but their writer should wait for `TaskQueue::room`.
     Full,
     Dropped,
 }

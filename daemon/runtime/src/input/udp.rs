@@ -58,6 +58,11 @@ impl UdpInputs {
         Arc::new(Self { ingest, open: Mutex::default() })
     }
 
+    /// # Errors
+    /// If the address cannot be bound, or the socket cannot be configured.
+    ///
+    /// # Panics
+    /// Outside a Tokio runtime.
     pub fn listen(self: &Arc<Self>, config: &Udp) -> io::Result<UdpListener> {
         let socket = bind(&config.bind.candidates())?;
         if config.read_buffer > 0 {
@@ -199,9 +204,9 @@ mod tests {
         for packet in ["m v=1 1\nm v=2 2", "m v=1 1\nm v=", "n v=1 1"] {
             sender.send_to(packet.as_bytes(), address).expect("sent");
         }
-        let of = |count: &AtomicU64| count.load(Ordering::Relaxed);
-        until("three packets", || of(&counts.points) + of(&counts.refused) == 5).await;
-        assert_eq!((of(&counts.packets), of(&counts.bytes)), (3, 34));
+        let load = |count: &AtomicU64| count.load(Ordering::Relaxed);
+        until("three packets", || load(&counts.points) + load(&counts.refused) == 5).await;
+        assert_eq!((load(&counts.packets), load(&counts.bytes)), (3, 34));
         let received = ingest.received();
         let points = |m: &str| received[&("d".into(), "autogen".into(), m.into())];
         assert_eq!((points("m"), points("n"), received.len()), (3, 1, 2));

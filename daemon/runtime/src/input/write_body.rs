@@ -26,6 +26,10 @@ pub enum WriteError {
 }
 
 /// Passes the points of a write to the tasks of this member.
+///
+/// # Errors
+/// If the body cannot be decompressed, the member is overloaded, or no database is named. No point
+/// is passed on then. Invalid lines among valid ones are reported in [`Written`].
 pub async fn take(
     bodies: &Arc<Bodies>,
     ingest: &Ingest,

@@ -34,7 +34,7 @@ impl Runner {
         panics::catch(|| State::inherit(new, &old, clock::now())).ok()
     }
 
-    /// Moves the alerts that are on to the nodes that raise them from now on, and ends those that
+    /// Moves the firing alerts to the nodes that raise them from now on, and ends those that
     /// have none.
     pub fn carry_alerts_over(&self, old: &TaskDefinition, new: &TaskDefinition) {
         let Ok((old_task, old_plan)) = self.build(old) else { return };
@@ -53,10 +53,10 @@ impl Runner {
                 }
             }
         };
-        let of_old = topics(&old_task);
-        let of_new = topics(&new_task);
+        let old_topics = topics(&old_task);
+        let new_topics = topics(&new_task);
         let successors = new_plan.alert_successors(&old_plan).into_iter();
-        let alerts = successors.map(|(old, new)| (of_old(old), new.map(&of_new))).collect();
+        let alerts = successors.map(|(old, new)| (old_topics(old), new.map(&new_topics))).collect();
         let id = new.id.as_str().into();
         let version = new.version();
         let out_of_reach = OutOfReach::new(new_plan.out_of_reach(&old_plan));

@@ -189,7 +189,7 @@ impl Runner {
         match self.call_for_state(&source, request, deadline).await {
             None => unanswered(from),
             Some(StateReply::Absent) => Response::Absent(from),
-            Some(StateReply::Quiet(standing)) => Response::Quiet(standing),
+            Some(StateReply::NotReady(standing)) => Response::NotReady(standing),
             Some(StateReply::Running) => Response::Running,
             Some(StateReply::State(copy)) => {
                 let state = block_in_place(|| self.adopt(spec, &source, *copy, is_starting));

@@ -213,8 +213,8 @@ impl World for TaskHost {
         let senders: Vec<_> =
             dbrps.iter().flat_map(|dbrp| self.influxdbs.senders_of(dbrp)).collect();
         // Polls fail for longer than InfluxDB is down, and also for other reasons.
-        let of_polls = dbrps.iter().find_map(|dbrp| self.polls.outage(dbrp, since));
-        of_polls.or_else(|| self.influxdbs.outage_of(&senders, since))
+        let poll_outage = dbrps.iter().find_map(|dbrp| self.polls.outage(dbrp, since));
+        poll_outage.or_else(|| self.influxdbs.outage_of(&senders, since))
     }
 
     fn claim_outage_report(&self, audience: &Str, id: &Str) -> bool {

@@ -149,7 +149,11 @@ impl Sideloads {
         self.lock().values().filter_map(Weak::upgrade).collect()
     }
 
-    /// Reloads all sources and returns the first error. A source that fails keeps its values.
+    /// Reloads all sources.
+    ///
+    /// # Errors
+    /// The error of the first source that fails; all are logged. A source that fails keeps its
+    /// values.
     pub fn reload(&self) -> Result<(), String> {
         let read = |source: Arc<Source>| {
             self.read(&source)

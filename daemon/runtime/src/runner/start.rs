@@ -22,6 +22,10 @@ use crate::output::history_recorder::chronograf;
 impl Runner {
     /// Starts or restarts a task. A restart loses neither state nor points, which wait in the
     /// task's queue. `replaced` is the definition that it last ran with, if that was another one.
+    ///
+    /// # Errors
+    /// As [`Self::build`], or [`TaskError::Failed`] if this member is shutting down. A task that
+    /// was running is then stopped, and its waiting points are dropped.
     pub async fn run(
         self: &Arc<Self>,
         task: &TaskDefinition,
@@ -37,7 +41,9 @@ impl Runner {
         }
         let old = interrupted.as_ref().map(|old| old.handle.clone());
         let started = self.start(task, interrupted, replaced, occasion).await;
-        if let Some(old) = old.filter(|_| started.is_err()) {
+        if started.is_err()
+            && let Some(old) = old
+        {
             self.drop_points(&old);
         }
         started

@@ -65,7 +65,7 @@ pub enum Job {
     /// Start a task, with any points that were held for its key.
     Start(Box<RunningTask>),
     /// The outcome of a task's [`Need`], with new agents if it is a state. See
-    /// [`RunningTask::start`].
+    /// `RunningTask::start`.
     Supply { key: TaskKey, start: u64, supply: Box<Supply>, agents: Option<Box<[Agent]>> },
     /// Answer another member's request for the state of a task. All writes up to `last` were given
     /// before.
@@ -88,7 +88,7 @@ pub enum Job {
     Shed { key: TaskKey, shed: engine::Shed, has_freed: oneshot::Sender<bool> },
     /// The result of a request, and the memory reserved for it.
     Answer { request_id: RequestId, answer: Answer, reservation: MemoryReservation },
-    /// See [`Worker::wait_for_points`].
+    /// See `Worker::wait_for_points`.
     Await { key: TaskKey, reader: Reader },
     /// Read from the tasks. A panic removes the task `key`.
     Look { key: Option<TaskKey>, look: Look },
@@ -434,7 +434,7 @@ impl Loop {
         let takes_points = has_room && running.agents.iter().all(Agent::has_room);
         let limit = if takes_points { running.account.slice } else { 0 };
         let mut has_run = running.replica.step(now, limit, host);
-        let may_compute = !running.replica.is_quiet() || running.replica.is_catching_up();
+        let may_compute = running.replica.is_live() || running.replica.is_catching_up();
         if may_compute && has_room && !running.agents.is_empty() && running.task().has_room() {
             for agent in &mut running.agents {
                 let said = agent.take();
@@ -507,7 +507,7 @@ impl Loop {
         }
 
         // Only a task that is starting, behind or catching up needs a supplier.
-        if !running.replica.is_quiet() {
+        if running.replica.is_live() {
             running.supplier = None;
         }
         if running.replica.is_finished() {

@@ -21,7 +21,9 @@ const PROMPT_IN_FAULT: Duration = Duration::from_secs(35);
 pub(super) fn cases(observed: &Observed) -> Vec<Case> {
     let mut cases = Vec::new();
     for (name, event) in observed.events.iter().filter(|(name, _)| observed.is_false(name)) {
-        if let Some((raised, _)) = event.raised.filter(|_| !event.arrivals.is_empty()) {
+        if let Some((raised, _)) = event.raised
+            && !event.arrivals.is_empty()
+        {
             let arrivals = event.first_arrival().into_iter().collect();
             cases.push(Case { arrivals, ..Case::new(Deviation::False, name, raised) });
         }
@@ -133,8 +135,8 @@ impl World {
         let mut errors = BTreeSet::new();
         for (n, node) in self.nodes.iter().enumerate() {
             for (id, task) in &node.runner.tasks {
-                self.checks.require("quiet", self.now, !task.replica.is_quiet(), || {
-                    format!("task {id} is quiet on m{n}")
+                self.checks.require("live", self.now, task.replica.is_live(), || {
+                    format!("task {id} is not live on m{n}")
                 });
                 let totals = rules::totals(task.replica.task());
                 for host in 0..HOSTS {

@@ -42,7 +42,10 @@ pub(super) fn cases(observed: &Observed) -> Vec<Case> {
 }
 
 fn lost(observed: &Observed, name: &EventName, event: &EventHistory) -> Option<Case> {
-    let (stored, _) = event.accepted.filter(|_| !observed.is_false(name))?;
+    let (stored, _) = event.accepted?;
+    if observed.is_false(name) {
+        return None;
+    }
     let has_got = |handler| {
         let mut settled =
             observed.events_with_id(name).filter(|(_, other)| other.is_settled(handler));

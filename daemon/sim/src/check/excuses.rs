@@ -174,8 +174,8 @@ pub(super) fn excuse(world: &World, case: &Case) -> Option<&'static str> {
                 // The other zones go on during a power cut.
                 let is_partial = fault.kind == Power && world.settings.zones > 1;
                 let kind = if is_partial { Kill } else { fault.kind };
-                let mut of_kind = EXCUSES.iter().filter(|excuse| excuse.faults.contains(&kind));
-                of_kind.find(|excuse| (excuse.applies)(case, fault, world))
+                let mut candidates = EXCUSES.iter().filter(|excuse| excuse.faults.contains(&kind));
+                candidates.find(|excuse| (excuse.applies)(case, fault, world))
             });
             excuse.map(|excuse| excuse.name)
         }

@@ -1,4 +1,4 @@
-//! Handlers with `notify`: the receiver ends up knowing exactly the alerts that are on.
+//! Handlers with `notify`: the receiver ends up knowing exactly the alerts that are firing.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -31,9 +31,9 @@ pub(crate) type Told = BTreeMap<(HandlerName, Str), LastMessage>;
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct LastMessage {
-    /// The ids of the alerts that were on.
-    on: BTreeSet<Str>,
-    /// The ids of the alerts that were on in this or an earlier message.
+    /// The ids of the alerts that were firing.
+    firing: BTreeSet<Str>,
+    /// The ids of the alerts that were firing in this or an earlier message.
     named: BTreeSet<Str>,
     /// When it arrived, and from which host.
     arrival: (Duration, usize),
@@ -61,15 +61,18 @@ impl World {
     /// The receiver has taken a message from host `n`.
     pub(crate) fn message_arrives(&mut self, n: usize, handler: HandlerName, message: &Event) {
         let group = message.group.as_ref().expect("a message has a group");
-        let on: BTreeSet<Str> = group.firing().map(|alert| alert.event.body.id.clone()).collect();
+        let firing: BTreeSet<Str> =
+            group.firing().map(|alert| alert.event.body.id.clone()).collect();
         let id = message.body.id.clone();
-        self.say(|| format!("receiver gets the message {id} of {handler} from m{n}, on: {on:?}"));
-        let has_ended_alert = on.len() < group.alerts.len();
+        self.say(|| {
+            format!("receiver gets the message {id} of {handler} from m{n}, firing: {firing:?}")
+        });
+        let has_ended_alert = firing.len() < group.alerts.len();
         let last = self.observed.told.entry((handler, id.clone())).or_default();
-        last.named.extend(on.clone());
+        last.named.extend(firing.clone());
         let (previous_time, previous_sender) = std::mem::replace(&mut last.arrival, (self.now, n));
-        let before = std::mem::replace(&mut last.on, on);
-        let is_repeat = before == last.on
+        let before = std::mem::replace(&mut last.firing, firing);
+        let is_repeat = before == last.firing
             && (!has_ended_alert || !group.alerts.iter().any(|alert| alert.was_missed));
         if !self.observed.faults.is_empty() {
             return;
@@ -103,9 +106,9 @@ impl World {
             self.observed.told.iter().filter(|((handler, _), _)| handler.topic == right.topic);
         let mut messages = groups.map(|(_, last)| last);
         let last = messages.find(|last| last.named.contains(&right.id));
-        let is_on = last.is_some_and(|last| last.on.contains(&right.id));
+        let is_firing = last.is_some_and(|last| last.firing.contains(&right.id));
         let arrivals = last.map(|last| last.arrival).into_iter().collect();
-        (is_on == (right.level == Level::Ok))
+        (is_firing == (right.level == Level::Ok))
             .then(|| Case { arrivals, ..Case::new(Deviation::Report, right, self.now) })
     }
 }

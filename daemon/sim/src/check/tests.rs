@@ -183,8 +183,11 @@ fn without_faults_every_event_arrives_once_in_order_and_promptly() {
             world.observed.events.keys().partition(|name| name.is_deadman());
         assert!(others.into_iter().eq(world.observed.expected.keys()));
         // Healthy members also agree on the intervals for which both levels would be right.
-        for of_host in deadman.chunk_by(|a, b| a.has_id_of(b)) {
-            assert!(of_host.is_sorted_by(|a, b| a.at < b.at && a.level != b.level), "{of_host:?}");
+        for host_events in deadman.chunk_by(|a, b| a.has_id_of(b)) {
+            assert!(
+                host_events.is_sorted_by(|a, b| a.at < b.at && a.level != b.level),
+                "{host_events:?}"
+            );
         }
     }
 }

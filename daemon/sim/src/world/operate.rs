@@ -152,6 +152,9 @@ impl World {
     }
 
     /// Defines a handler that posts, or one that publishes to another topic.
+    ///
+    /// # Errors
+    /// The inner error is the member's reason for rejecting the handler.
     pub fn define(
         &mut self,
         by: usize,
@@ -202,8 +205,11 @@ impl World {
             .filter(|spec| spec.id != COMES_AND_GOES && spec.notify.is_none())
             .map(|spec| spec.id.as_str().into())
             .collect();
-        let inline = node.runner.tasks.get(&task).filter(|_| AnonymousTopic::is(&name.topic));
-        handlers.extend(inline.into_iter().flat_map(|task| task.handlers.clone()));
+        if AnonymousTopic::is(&name.topic)
+            && let Some(task) = node.runner.tasks.get(&task)
+        {
+            handlers.extend(task.handlers.iter().cloned());
+        }
         if handlers.is_empty() {
             return;
         }
@@ -238,6 +244,9 @@ impl World {
     }
 
     /// Sends forged messages in the name of another member, and ignores the response.
+    ///
+    /// # Panics
+    /// If the world has no host with the number `from`.
     pub fn make_up(&mut self, from: usize, to: usize, messages: Vec<dedup::Message>) {
         let Some(member) = &self.nodes[from].member else { return };
         let header = Header {

@@ -101,7 +101,7 @@ impl World {
             return;
         }
 
-        let (way, patience) = if self.settings.has_subscriptions() {
+        let (way, grace_period) = if self.settings.has_subscriptions() {
             (WriteKind::Subscription, Duration::ZERO)
         } else {
             (WriteKind::Cluster, IN_BUFFER)
@@ -123,7 +123,7 @@ impl World {
         // Newer points may only be on their way.
         let wait =
             if found > Some(known) { IN_TRANSIT.max(self.settings.spread) } else { Duration::ZERO };
-        let deadline = self.now + patience;
+        let deadline = self.now + grace_period;
         self.later(n, self.query_time(n) + wait, Job::Probed { found, deadline });
     }
 

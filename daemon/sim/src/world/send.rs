@@ -100,7 +100,9 @@ impl World {
         let name = EventName::from(&*attempt.event);
         let handler = attempt.handler.handler.clone();
         let (arrives, responds, outcome) = self.receiver.respond(&mut self.rng);
-        if let Some(after) = arrives.filter(|_| attempt.event.group.is_some()) {
+        if attempt.event.group.is_some()
+            && let Some(after) = arrives
+        {
             if outcome == Outcome::Delivered {
                 self.schedule(after, Happening::Message(n, Box::new(attempt.clone())));
             }

@@ -150,7 +150,7 @@ impl World {
                 unanswered.into()
             }
             Supply::Reply(from, StateReply::Absent) => Response::Absent(from),
-            Supply::Reply(_, StateReply::Quiet(standing)) => Response::Quiet(standing),
+            Supply::Reply(_, StateReply::NotReady(standing)) => Response::NotReady(standing),
             Supply::Reply(_, StateReply::Running) => Response::Running,
             Supply::Reply(from, StateReply::State(copy)) => self
                 .adopt(n, id, from, &copy)

@@ -224,7 +224,7 @@ impl World {
         let settings = rules::settings(id, has_run);
         Arc::new(TaskSpec {
             key: version,
-            patience: self.settings.delay,
+            peer_timeout: self.settings.delay,
             catch_up: if self.settings.has_influxdb() { CATCH_UP } else { model::Duration(0) },
             enabled: true_time(defined),
             ..TaskSpec::new(plan, settings, self.nodes[n].id)
@@ -286,7 +286,8 @@ impl World {
 
     fn save(&mut self, n: usize, id: &Str) {
         let node = &mut self.nodes[n];
-        if let Some(task) = node.runner.tasks.get(id).filter(|_| !node.disk.full)
+        if !node.disk.full
+            && let Some(task) = node.runner.tasks.get(id)
             && let Some(snapshot) = task.replica.snapshot(node.wall(self.now))
         {
             self.observed.saved.push(self.now);

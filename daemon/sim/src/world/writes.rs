@@ -95,8 +95,8 @@ impl World {
         }
         let runner = &mut self.nodes[n].runner;
         let is_cut_off = runner.log.contact.is_cut_off();
-        let is_in_doubt = runner.log.is_in_doubt(now);
-        let was_in_doubt = std::mem::replace(&mut runner.was_in_doubt, is_in_doubt);
+        let needs_checks = runner.log.needs_checks(now);
+        let needed_checks = std::mem::replace(&mut runner.needed_checks, needs_checks);
         if runner.was_cut_off != is_cut_off {
             runner.was_cut_off = is_cut_off;
             self.say(|| format!("m{n} is {}cut off", if is_cut_off { "" } else { "no longer " }));
@@ -104,7 +104,7 @@ impl World {
             self.input(n, Input::CutOff(is_cut_off));
         }
         let runner = &mut self.nodes[n].runner;
-        if (was_in_doubt || is_in_doubt) && !runner.is_check_due && !runner.tasks.is_empty() {
+        if (needed_checks || needs_checks) && !runner.is_check_due && !runner.tasks.is_empty() {
             runner.is_check_due = true;
             self.later(n, WAKE_TIME, Job::Check);
         }

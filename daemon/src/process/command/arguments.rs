@@ -50,6 +50,9 @@ pub fn parse(args: impl IntoIterator<Item = String>) -> Result<Command, Invalid>
         if matches!(name, "h" | "help") {
             return Ok(Command::Help);
         }
+        if name == "version" {
+            return Ok(Command::Version);
+        }
 
         let slot = match name {
             "config" => Slot::Path(&mut flags.config),
@@ -123,7 +126,9 @@ mod tests {
     #[test]
     fn commands_are_recognized() {
         assert!(matches!(parse_line("config -config /c"), Ok(Command::Config { .. })));
-        assert!(matches!(parse_line("version"), Ok(Command::Version)));
+        for line in ["version", "--version", "-version"] {
+            assert!(matches!(parse_line(line), Ok(Command::Version)), "{line}");
+        }
         for line in ["help", "-h", "run --help", "help run"] {
             assert!(matches!(parse_line(line), Ok(Command::Help)), "{line}");
         }

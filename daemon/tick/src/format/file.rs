@@ -1,4 +1,4 @@
-//! Formats a script that people edit. The style is that of [`format`], with two differences: a
+//! Formats a script that people edit. The style is that of [`format()`], with two differences: a
 //! second pass changes nothing, and a comment at the end of a line stays there. On a line of its
 //! own, it would seem to be about the next line.
 
@@ -19,6 +19,10 @@ struct LineEnd {
 }
 
 /// Formats a script for `kapacitor fmt`. Formatting the result does not change it.
+///
+/// # Errors
+/// If the script does not [`parse`](crate::parse), or cannot be formatted safely, for example
+/// because a comment would be lost.
 pub fn format_file(script: &str) -> Result<String, Diagnostic> {
     crate::parse(script)?;
     let ends = line_ends(script);

@@ -21,9 +21,9 @@ impl FunctionState {
     pub fn heap_bytes(&self) -> usize {
         self.0.as_deref().map_or(0, |memory| {
             // The nodes of a B-tree are about half full.
-            let of_reading =
+            let reading_bytes =
                 |reading: &Reading| 2 * size_of::<(u64, Reading)>() + reading.heap_bytes();
-            size_of_val(memory) + memory.readings.values().map(of_reading).sum::<usize>()
+            size_of_val(memory) + memory.readings.values().map(reading_bytes).sum::<usize>()
         })
     }
 

@@ -277,11 +277,11 @@ fn conversions_follow_go() {
 fn texts_that_grow_without_end_are_errors() {
     let ones = "$1".repeat(6_000);
     let names = "a$0${0}".repeat(3_000);
-    let of = |text: &str, by: &str| format!("regexReplace(/(.*)/, {text}, '{by}')");
-    let once = of("\"s\"", &ones);
+    let regex_replace = |text: &str, by: &str| format!("regexReplace(/(.*)/, {text}, '{by}')");
+    let once = regex_replace("\"s\"", &ones);
     for text in [
-        of(&once, &ones),
-        of(&once, &names),
+        regex_replace(&once, &ones),
+        regex_replace(&once, &names),
         format!("strReplace({once}, '', '{}', -1)", "x".repeat(100)),
         [&*once; 20].join(" + "),
     ] {

@@ -1,4 +1,4 @@
-//! `/acknowledgements`: who has taken which alert. All members share them.
+//! `/acknowledgements`: who has acknowledged which alert. All members share them.
 
 use std::collections::BTreeSet;
 
@@ -69,7 +69,7 @@ pub(super) async fn delete(app: AppState, params: Params) -> ApiResult {
     Ok(ok(&json!({"withdrawn": withdrawn})))
 }
 
-/// The ids of the selected alerts that are on.
+/// The ids of the selected alerts that are firing.
 async fn select(app: &App, selector: &Selector) -> ApiResult<BTreeSet<Str>> {
     selector.validate().map_err(ApiError::bad)?;
     let selection = Selection::resolve(app, selector).await?;
@@ -78,8 +78,8 @@ async fn select(app: &App, selector: &Selector) -> ApiResult<BTreeSet<Str>> {
     Ok(found.iter().map(|listed| listed.alert.id.clone()).collect())
 }
 
-/// Acknowledges those of the alerts that are on, in all of their topics. If there is no room for
-/// all of them, it acknowledges none.
+/// Acknowledges those of the alerts that are firing, in all of their topics. If there is no room
+/// for all of them, it acknowledges none.
 pub(crate) async fn add(
     app: &App,
     caller: &Caller,

@@ -70,7 +70,9 @@ pub(super) async fn list(app: AppState, problems: Extension<Arc<Problems>>) -> A
             }
         };
         state.firing = firing.copied().unwrap_or(0);
-        if let Some(problems) = by_subject.get(&subject).filter(|_| state.fault.is_none()) {
+        if state.fault.is_none()
+            && let Some(problems) = by_subject.get(&subject)
+        {
             let problem =
                 problems.iter().find(|problem| fault_of(problem).is_some()).unwrap_or(&problems[0]);
             state.fault = fault_of(problem);

@@ -147,7 +147,7 @@ async fn tasks(out: &mut Families, app: &App) {
             .by("task", tasks.iter().map(|(id, task)| (id, u8::from(task.is_warming_up))));
         out.gauge(
             "kapacitor_tasks_behind",
-            "Tasks that are quiet because they may have missed points.",
+            "Tasks that compute nothing because they may have missed points.",
         )
         .value(tasks.values().filter(|task| task.is_behind).count());
         out.counter("kapacitor_task_copies_total", "States of tasks copied from other members.")
@@ -213,8 +213,9 @@ async fn alerts(out: &mut Families, app: &App, counters: &Counters) -> ApiResult
 
     let look = |member: &Member| {
         let active = || member.silences().filter(|silence| silence.is_active(clock::now()));
-        let of_all = active().filter(|silence| selects_all(member, &silence.selector)).count();
-        [("all", of_all), ("some", active().count().saturating_sub(of_all))]
+        let selecting_all =
+            active().filter(|silence| selects_all(member, &silence.selector)).count();
+        [("all", selecting_all), ("some", active().count().saturating_sub(selecting_all))]
     };
     let silences = app.member.look(look).await?;
     out.gauge("kapacitor_silences", "Active silences that match all alerts, or only some.")

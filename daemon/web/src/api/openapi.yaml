@@ -36,7 +36,7 @@ paths:
     get:
       operationId: listAlerts
       tags: [alerts]
-      summary: List the alerts that are on or pending
+      summary: List the alerts that are firing or pending
       x-permission: read
       parameters:
         - {$ref: '#/components/parameters/matchers'}
@@ -203,7 +203,7 @@ paths:
     get:
       operationId: listAcknowledgements
       tags: [silences]
-      summary: List who has taken which alert
+      summary: List who has acknowledged which alert
       x-permission: read
       responses:
         '200':

@@ -175,7 +175,9 @@ async fn list_handlers(
 async fn specs(app: &App, topic: Str) -> ApiResult<Vec<HandlerSpec>> {
     let look = move |member: &Member| {
         let specs = member.specs().iter().filter_map(|(key, state)| match key {
-            rpc::SpecKey::Handler { topic: of, .. } if *of == topic => state.value.as_ref(),
+            rpc::SpecKey::Handler { topic: handler_topic, .. } if *handler_topic == topic => {
+                state.value.as_ref()
+            }
             _ => None,
         });
         specs.filter_map(|json| HandlerSpec::from_json(json.as_bytes()).ok()).collect()

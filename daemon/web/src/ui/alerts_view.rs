@@ -78,7 +78,7 @@ fn render(
     let groups = best.apply_unless_chosen(&filter.group, &shown);
     let from = first_row(params, groups.len());
 
-    let idle = idle.filter(|_| firing.is_empty());
+    let idle = if firing.is_empty() { idle } else { None };
     let title = headline(&firing, problems.len(), idle);
     let tone = match firing.first() {
         Some(worst) => level_word(worst.alert.level),

@@ -121,12 +121,12 @@ pub(super) async fn show(app: AppState, params: Params) -> PageResult {
         let parameters = parameters.iter().map(|(name, value)| (*name, &**value));
         address("incidents", [("since", since), ("until", until)].into_iter().chain(parameters))
     };
-    let of_task = |task: &str| Selector { task: literal(task), ..selector.clone() };
+    let task_selector = |task: &str| Selector { task: literal(task), ..selector.clone() };
     let rows = if selector.task.is_empty() { bursts(&listed) } else { singles(&listed) };
     let row = |row: &Vec<&Listed>| match &row[..] {
         [newest, .., oldest] => {
             let [since, until] = [oldest, newest].map(|listed| listed.incident.start.to_string());
-            burst_row(row, &link(&of_task(&newest.incident.first().task), &since, &until))
+            burst_row(row, &link(&task_selector(&newest.incident.first().task), &since, &until))
         }
         _ => incident_row(row[0], now),
     };
@@ -148,7 +148,7 @@ pub(super) async fn show(app: AppState, params: Params) -> PageResult {
         @if listed.is_empty() { p .card .empty { "No alert has fired, paged or recovered in this time." } }
         @else {
             div .columns .ranking-first {
-                (card("Rules that paged most", &ranking(&listed, |task| link(&of_task(task), range, params.get("until")))))
+                (card("Rules that paged most", &ranking(&listed, |task| link(&task_selector(task), range, params.get("until")))))
                 section #list aria-label="Incidents" {
                     (paged(rows[from..].iter().map(row), from, rows.len(), &link(&selector, range, params.get("until"))))
                 }
@@ -199,7 +199,7 @@ pub(super) async fn show_message(
                     form method="post" action="acknowledge-message" {
                         (token)
                         (form::hidden_fields(&[("topic", topic.to_owned()), ("id", id.to_owned()), ("at", at.to_string())]))
-                        button #take .button .primary { "Acknowledge " (count(open, "alert")) }
+                        button #acknowledge-group .button .primary { "Acknowledge " (count(open, "alert")) }
                     }
                 }
                 @if is_group_firing { a .button href=(group_address(id)) { "Show the group now" } }
@@ -275,7 +275,7 @@ async fn with_states(app: &App, incidents: Vec<Incident>) -> ApiResult<Vec<Liste
             };
             let acknowledgement = member.acknowledgements().get(&alert.id);
             listed.is_firing = listed.incident.is_firing_as(&alert);
-            listed.is_acknowledged = acknowledgement.is_some_and(|taken| taken.covers(&alert));
+            listed.is_acknowledged = acknowledgement.is_some_and(|ack| ack.covers(&alert));
         }
         for listed in &mut all {
             listed.may_have_paged = listed.told().is_empty() && listed.lacks_outcome(member);

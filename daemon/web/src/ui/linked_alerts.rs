@@ -50,13 +50,13 @@ pub(super) async fn narrow(
     let at: Time = params.get("at").parse().map_err(ApiError::bad)?;
     let reported = ReportedIncidents::read(app, params.get("topic"), group, at).await?;
     let ids = reported.firing_ids();
-    let of_group = Selector { alert: group.to_owned(), ..Selector::default() };
-    let of_group = Selection::resolve(app, &of_group).await?;
+    let group_selector = Selector { alert: group.to_owned(), ..Selector::default() };
+    let group_selection = Selection::resolve(app, &group_selector).await?;
     tokio::task::block_in_place(|| {
         // The history may be disabled, or the message too large to read. Then the times of the
         // group's alerts are the best guess.
-        let must_guess = !reported.is_complete() && of_group.is_group();
-        let mut is_in_group = of_group.matcher();
+        let must_guess = !reported.is_complete() && group_selection.is_group();
+        let mut is_in_group = group_selection.matcher();
         let alerts = snapshot.matching(|alert| {
             (*alert.topic == *params.get("topic") && ids.contains(&alert.id))
                 || (must_guess && alert.since <= at && is_in_group(alert))
@@ -107,8 +107,8 @@ mod tests {
         let names: [(&dyn Fn(u32) -> String, _); 2] =
             [(&numbered, Fit::Exact), (&random, Fit::Wider)];
         for (name, expect) in names {
-            let of_host = |n| alert("ping", &format!("path=/* host={}", name(n)));
-            let mut all: Vec<CurrentAlert> = (0..1_002).map(of_host).collect();
+            let host_alert = |n| alert("ping", &format!("path=/* host={}", name(n)));
+            let mut all: Vec<CurrentAlert> = (0..1_002).map(host_alert).collect();
             all.push(alert("ping", "path=/var host=db1"));
             let listed: Vec<_> = all.iter().map(ListedAlert::plain).collect();
             let matching = |selector: &Selector| -> Vec<_> {

@@ -218,8 +218,9 @@ impl<'a> SelectedRows<'a> {
     /// One selector for each group, and then by ID for the other alerts. A group gets none if
     /// it would match too much, as it may if search words have narrowed the list.
     fn selectors(&self, list: &Selector) -> ApiResult<Vec<Selector>> {
-        let of_groups = self.groups.iter().map(|group| narrowing::silence_of_group(list, group));
-        let mut selectors: Vec<_> = of_groups.collect();
+        let group_selectors =
+            self.groups.iter().map(|group| narrowing::silence_of_group(list, group));
+        let mut selectors: Vec<_> = group_selectors.collect();
         selectors
             .retain(|selector| matching(&self.others, std::slice::from_ref(selector)).is_empty());
 
@@ -279,10 +280,10 @@ mod tests {
         ];
         let all: Vec<_> = alerts.iter().map(ListedAlert::plain).collect();
         let groups = Grouping::Tag("dc").apply_unless_chosen("", &all[..shown]);
-        let of_first = groups.iter().find(|group| group.alerts[0].alert.id == alerts[0].id);
+        let first_group = groups.iter().find(|group| group.alerts[0].alert.id == alerts[0].id);
         let id = |row: &str| match row.parse::<usize>() {
             Ok(index) => row_id(&alerts[index]),
-            Err(_) if row == "g0" => group_id(of_first.expect("a group")),
+            Err(_) if row == "g0" => group_id(first_group.expect("a group")),
             Err(_) => row.to_owned(),
         };
         let fixed = [("change", change), ("for", "2h"), ("best", "tag:dc")];

@@ -132,7 +132,7 @@ fn arrow(from: Corner, to: Corner, is_dashed: bool) -> Markup {
 /// The number of messages that a node has sent to each child. The root of a batch task sends none.
 fn sent(node: &NodeOutline) -> Option<u64> {
     let sends = !node.children.is_empty() && node.kind != "batch";
-    node.activity.as_ref().filter(|_| sends).map(|activity| activity.emitted)
+    if sends { node.activity.as_ref().map(|activity| activity.emitted) } else { None }
 }
 
 /// Returns the CSS class and the second line of a node. A class marks a node that loses points.

@@ -152,8 +152,10 @@ async fn render(
                         h2 { "Last error" }
                         p { code .error { (cut(&last.to_string(), PARAGRAPH)) } }
                         // The script below is formatted, so its lines have other numbers.
-                        @if let Some(line) = source_line(&task.script, last.line).filter(|_| shows_script) {
-                            pre { code { (highlight(&cut(line, LINE))) } }
+                        @if shows_script {
+                            @if let Some(line) = source_line(&task.script, last.line) {
+                                pre { code { (highlight(&cut(line, LINE))) } }
+                            }
                         }
                         p .meta { "In " b { (node.name) } " at " (moment(time)) }
                     }
@@ -212,9 +214,9 @@ fn event_time_card(event_time: &EventTime) -> Markup {
 }
 
 /// The alerts that wait because of `.for()`.
-fn pending_alerts(live: &LiveAlerts, of_task: &AlertFilter) -> Markup {
+fn pending_alerts(live: &LiveAlerts, task_filter: &AlertFilter) -> Markup {
     let alerts: Vec<_> = live.pending().collect();
-    let all = AlertFilter { state: Some(AlertState::Pending), ..of_task.clone() };
+    let all = AlertFilter { state: Some(AlertState::Pending), ..task_filter.clone() };
     let rows = html! {
         ul #pending .rows {
             @for pending in alerts.iter().take(MAX_PENDING) {

@@ -37,8 +37,8 @@ fn every_panel_of_the_dashboards_shows_something() {
     cluster.await_sync(3);
     cluster.define_hot(3);
     cluster.define_handler(0, &receiver.url("/"));
-    let of_members = serde_yaml::to_value(namespace.get("podmonitor", "demo")).expect("YAML");
-    let monitors = [&of_members, one(&operators, "ServiceMonitor")];
+    let pod_monitor = serde_yaml::to_value(namespace.get("podmonitor", "demo")).expect("YAML");
+    let monitors = [&pod_monitor, one(&operators, "ServiceMonitor")];
     let prometheus = Prometheus::start(&namespace, &monitors);
     until("three members and two operators are scraped", || match prometheus.up()? {
         5 => Ok(()),

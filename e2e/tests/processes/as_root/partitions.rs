@@ -96,8 +96,8 @@ fn the_doctor_reports_two_members_that_are_connected_only_through_a_third() {
     let (lab, members) = lab_of(3, |_| ());
     let doctor = |expect: bool| {
         let at = members[0].http();
-        let of = members[1].http().ip();
-        let wanted = format!("{at} cannot receive UDP from {of}:9090");
+        let peer = members[1].http().ip();
+        let wanted = format!("{at} cannot receive UDP from {peer}:9090");
         until(&format!("the doctor finds it: {expect}"), || {
             let said = members[2].ctl(&["doctor"]);
             if said.out.contains(&wanted) == expect { Ok(()) } else { Err(format!("{said:?}")) }

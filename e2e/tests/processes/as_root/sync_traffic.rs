@@ -44,9 +44,9 @@ fn raise(member: &Member, host: &str) {
 fn everywhere(members: &[Member], states: usize) {
     for member in members {
         until("every state is there, nothing is pending", || {
-            let of = |name: &str| member.metric(name);
-            let n = of("kapacitor_alert_states")?;
-            let pending = of("kapacitor_alert_pending")?;
+            let metric = |name: &str| member.metric(name);
+            let n = metric("kapacitor_alert_states")?;
+            let pending = metric("kapacitor_alert_pending")?;
             if n >= states as f64 && pending == 0.0 {
                 Ok(())
             } else {

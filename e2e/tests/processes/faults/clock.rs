@@ -31,8 +31,8 @@ fn setting_a_clock_back_or_forward_changes_nothing() {
     let boot = |members: &[Member]| {
         let cluster = members[1].cluster().expect("served");
         let id = members[0].id();
-        let of = cluster["members"].as_array().expect("a list").iter().find(|m| m["id"] == id);
-        of.and_then(|m| m["boot"].as_u64()).expect("its boot generation is known")
+        let entry = cluster["members"].as_array().expect("a list").iter().find(|m| m["id"] == id);
+        entry.and_then(|m| m["boot"].as_u64()).expect("its boot generation is known")
     };
     let first = boot(&members);
     for seconds in [-3600, 86_400, -86_400] {

@@ -51,7 +51,9 @@ impl Telegraf {
                         }
                     }
                     Way::Replication(remote) => {
-                        replication.queue.extend(written.filter(|_| status == Some(204)));
+                        if status == Some(204) {
+                            replication.queue.extend(written);
+                        }
                         replication.send(*remote);
                     }
                 }

@@ -41,8 +41,8 @@ impl<'a> Walk<'a, '_> {
         let mut joins = self.path.before.iter().filter(|node| node.kind == "join");
         let join = joins.find(|join| self.output_time(join).is_none())?;
         let lags = self.parents(join).map(|input| self.lags(input));
-        let (of_results, offsets): (Vec<_>, Vec<_>) = lags.collect::<Option<_>>()?;
-        let (line, gap) = widest_gap(&of_results)?;
+        let (result_lags, offsets): (Vec<_>, Vec<_>) = lags.collect::<Option<_>>()?;
+        let (line, gap) = widest_gap(&result_lags)?;
         // A shift does not help if the periods differ, or if one series has stopped.
         let advice = if widest_gap(&offsets) == Some((line, gap)) {
             format!("Add |shift({gap}) to the input that ends in line {line}")

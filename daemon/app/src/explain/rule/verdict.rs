@@ -23,7 +23,7 @@ impl Walk<'_, '_> {
     pub(super) fn verdict(&self) -> Verdict {
         let facts = &self.facts;
         if let Some(active) = facts.active.filter(|active| active.alert.level > Level::Ok) {
-            return self.outage(active).unwrap_or_else(|| on(active, &self.since(active)));
+            return self.outage(active).unwrap_or_else(|| firing(active, &self.since(active)));
         }
         let filtered = facts.filter.as_ref().map(|why| not_firing(Cause::Filtered, why));
         filtered
@@ -77,7 +77,10 @@ impl Walk<'_, '_> {
     }
 
     fn missed(&self) -> Option<Verdict> {
-        let point = self.sample.point().filter(|_| !self.state.is_fed_directly)?;
+        if self.state.is_fed_directly {
+            return None;
+        }
+        let point = self.sample.point()?;
         let (_, last) =
             self.state.received.iter().find(|(key, _)| *key == SeriesKey::from_point(point))?;
         (point.time.min(self.now).since(*last) > IN_TRANSIT).then(|| {
@@ -232,8 +235,8 @@ impl Walk<'_, '_> {
 
 const LATE_ROWS: &str = "the task did not get these rows when it ran the query. If points reach InfluxDB late, add .offset()";
 
-/// The first sentence about an alert that is on.
-fn on(active: &ActiveAlert, since: &str) -> Verdict {
+/// The first sentence about a firing alert.
+fn firing(active: &ActiveAlert, since: &str) -> Verdict {
     let level = active.alert.level;
     let silence = active.no_data_since.map(|since| format!(", without data since {}", time(since)));
     let state = format!("{since}{}", silence.unwrap_or_default());

@@ -25,7 +25,7 @@ const LAST_CRITICAL: &str = "lost";
 /// The state of the member that raises these alerts.
 #[derive(Default)]
 pub(super) struct ProblemAlerts {
-    /// When each alert that is on will end, unless its problem is found again.
+    /// When each firing alert will end, unless its problem is found again.
     ends: BTreeMap<Str, Duration>,
 }
 
@@ -38,11 +38,11 @@ impl ProblemAlerts {
     ) -> Result<(), Gone> {
         let look = |member: &Member| {
             let has_handler = member.handlers_of(TOPIC).next().is_some();
-            let on = member.topics().events(TOPIC, Level::Info).unwrap_or_default();
-            let own = on.into_iter().filter(|(_, state)| state.origin.source == source());
+            let firing = member.topics().events(TOPIC, Level::Info).unwrap_or_default();
+            let own = firing.into_iter().filter(|(_, state)| state.origin.source == source());
             (has_handler, own.filter_map(|(id, _)| member.topics().alert(TOPIC, &id)).collect())
         };
-        let (has_handler, on): (bool, Vec<CurrentAlert>) = app.member.look(look).await?;
+        let (has_handler, firing): (bool, Vec<CurrentAlert>) = app.member.look(look).await?;
         let now = clock::elapsed();
         let mut events = Vec::new();
         // An alert about a silence of all alerts, or about a member that sends nothing, would only
@@ -52,12 +52,12 @@ impl ProblemAlerts {
         };
         for problem in problems.iter().filter(can_be_sent) {
             let id = id_of(problem);
-            if !on.iter().any(|alert| alert.id == id) {
+            if !firing.iter().any(|alert| alert.id == id) {
                 events.push(alert(&id, problem));
             }
             self.ends.insert(id, now + QUIET_TIME);
         }
-        for alert in &on {
+        for alert in &firing {
             // An alert without an end was raised by another member. This one may need a while to
             // find the same problem.
             let end = *self.ends.entry(alert.id.clone()).or_insert(now + RESTART + QUIET_TIME);

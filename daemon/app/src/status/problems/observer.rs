@@ -382,7 +382,7 @@ impl Observer {
                 && ready.is_none();
             let symptoms = (!is_well)
                 .then(|| Box::new(TaskSymptoms { failure, cause, dropped, mistimed, gap, ready }));
-            (running.task().has_had_data(), running.replica.is_quiet(), symptoms)
+            (running.task().has_had_data(), !running.replica.is_live(), symptoms)
         };
         let seen = tasks.look_at(&tasks.running(), look).await;
 
@@ -395,9 +395,9 @@ impl Observer {
         };
 
         let mut facts = TaskFacts::default();
-        for (id, (has_data, is_quiet, symptoms)) in seen {
+        for (id, (has_data, is_halted, symptoms)) in seen {
             facts.has_data |= has_data;
-            if is_quiet {
+            if is_halted {
                 facts.quiet.push(id.clone());
             }
 

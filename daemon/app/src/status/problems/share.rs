@@ -14,7 +14,7 @@ use super::clocks::{Comparison, Reading};
 use super::{Problems, Report};
 use crate::App;
 
-/// The value of [`Question::about`] for a [`Report`].
+/// The value of [`Question::about`] for a `Report`.
 pub const PROBLEMS: &str = "problems";
 
 /// Interval between checks for changes.
@@ -25,6 +25,9 @@ const RECHECK_INTERVAL: Duration = Duration::from_secs(5);
 
 impl Problems {
     /// Accepts the report of another member.
+    ///
+    /// # Errors
+    /// [`Refusal::Malformed`] if `json` is not a report.
     pub fn take(&self, from: MemberId, json: &str) -> Answer {
         let report = serde_json::from_str(json);
         let report: Report = report.map_err(|e| Refusal::Malformed(e.to_string().into()))?;

@@ -62,7 +62,7 @@ fn a_task_is_halted_on_the_members_that_have_not_run_it_for_a_minute() {
     for other in [2, 3] {
         list.receive(id(other), Report { halted: vec!["t".into()], ..Report::default() });
     }
-    for (now, is_quiet, expect) in [
+    for (now, is_halted, expect) in [
         (0, true, "m2"),
         (59, true, "m2"),
         (60, true, "m1 m2"),
@@ -70,7 +70,7 @@ fn a_task_is_halted_on_the_members_that_have_not_run_it_for_a_minute() {
         (62, true, "m2"),
     ] {
         list.update(second(now), std::iter::empty());
-        list.set_halted(is_quiet.then(|| "t".into()).into_iter());
+        list.set_halted(is_halted.then(|| "t".into()).into_iter());
         assert_eq!(
             list.halted_on()["t"],
             expect.split(' ').map(Str::from).collect(),
@@ -134,8 +134,8 @@ fn a_problem_belongs_to_a_task_only_if_it_names_one() {
     let mut list = ProblemList::default();
     let found = [symptom("task list.yaml"), kinds::task_symptom("cpu", "bad".to_owned(), "fix it")];
     list.update(second(0), found.into_iter().map(|found| (kind("file"), found)));
-    let of_tasks = Problems(Mutex::new(list)).by_task();
-    assert_eq!(of_tasks, [("cpu".to_owned(), "bad; fix it".to_owned())].into());
+    let task_problems = Problems(Mutex::new(list)).by_task();
+    assert_eq!(task_problems, [("cpu".to_owned(), "bad; fix it".to_owned())].into());
 }
 
 #[test]

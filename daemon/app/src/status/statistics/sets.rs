@@ -18,6 +18,8 @@ pub struct Statistics {
     pub sets: Vec<Json>,
 }
 
+/// # Errors
+/// [`Gone`] if this member is shutting down.
 pub async fn collect(app: &App) -> Result<Statistics, Gone> {
     let look = |member: &Member| {
         (
@@ -44,11 +46,11 @@ pub async fn collect(app: &App) -> Result<Statistics, Gone> {
         add("ingress", tags, json!({"points_received": received}));
     }
     for (address, counts) in app.udp_inputs.counts() {
-        let of = |count: &AtomicU64| count.load(Ordering::Relaxed);
+        let load = |count: &AtomicU64| count.load(Ordering::Relaxed);
         let values = json!({
-            "points_rx": of(&counts.points), "bytes_rx": of(&counts.bytes),
-            "points_parse_fail": of(&counts.refused), "read_fail": of(&counts.failures),
-            "points_tx": of(&counts.points), "tx_fail": of(&counts.dropped),
+            "points_rx": load(&counts.points), "bytes_rx": load(&counts.bytes),
+            "points_parse_fail": load(&counts.refused), "read_fail": load(&counts.failures),
+            "points_tx": load(&counts.points), "tx_fail": load(&counts.dropped),
         });
         add("udp", json!({"bind": address.to_string()}), values);
     }

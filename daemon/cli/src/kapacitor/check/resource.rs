@@ -13,6 +13,9 @@ use crate::kapacitor::manifest::{HANDLER, Resource, TASK};
 
 impl Checker {
     pub(super) fn check_resource(&mut self, resource: &Resource) -> Result<(), String> {
+        resource.validate()?;
+        resource.check_unique(&self.resources)?;
+
         let location = resource.location();
         if resource.kind() == HANDLER {
             let handler = Handler::compile(Arc::new(resource.handler()?));
@@ -20,7 +23,6 @@ impl Checker {
             self.notes.extend(advice.map(|advice| format!("{location}: {advice}")));
             return Ok(());
         }
-        resource.validate()?;
         if let Some(text) = resource.script() {
             self.note_functions(&location, text);
             self.note_mistakes(&location, text);

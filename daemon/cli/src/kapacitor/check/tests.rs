@@ -167,6 +167,35 @@ fn tasks_of_one_folder_that_can_end_each_others_alerts_get_a_warning() {
 }
 
 #[test]
+fn common_mistakes_in_handler_files_come_with_advice() {
+    check(
+        &[
+            ("handlers/comment.yaml", "id: a\ntopic: t\nkind: slack\noptions:\n  channel: #db"),
+            ("handlers/email.yaml", "id: b\ntopic: t\nkind: email"),
+            ("handlers/match.yaml", "id: f\ntopic: t\nkind: slack\nmatch:"),
+            ("handlers/nameless.yaml", "topic: t\nkind: slack"),
+            ("handlers/notify.yaml", "id: g\ntopic: t\nkind: slack\nnotify:"),
+            ("handlers/number.yaml", "topic: t\nid: 1\nkind: slack"),
+            ("handlers/option.yaml", "id: c\nkind: publish\noptions:\n  topic: [u]\ntopic: t"),
+            ("handlers/topic.yaml", "id: e\ntopic: a b\nkind: slack"),
+            ("handlers/valid.yaml", "id: d\ntopic: t\nkind: slack\noptions: # mine\n  channel: db"),
+        ],
+        expect![[r#"
+            handlers/comment.yaml:5:3: YAML reads the value of `channel` as a comment: quote it, as in `channel: '#…'`, or put a space after # if it is a comment
+            handlers/email.yaml:3:1: unsupported action kind "email": did you mean smtp?
+            handlers/match.yaml:4:1: `match` must be a list of strings such as [team=db], or a lambda: remove it to match all
+            handlers/nameless.yaml: `id` is missing
+            handlers/notify.yaml:4:1: `notify` must be a map: write `notify: {}` for the defaults
+            handlers/number.yaml:2:1: `id` must be a string
+            handlers/option.yaml:4:3: failed to decode options into *publish.HandlerConfig: unknown option "topic": did you mean topics?
+            handlers/topic.yaml:2:1: topic ID must contain only letters, numbers, '-', '.', ':' and '_'. "a b"
+            8 invalid, 1 valid
+            exit 1
+        "#]],
+    );
+}
+
+#[test]
 fn errors_in_handler_files_show_no_secrets() {
     check(
         &[
@@ -178,14 +207,30 @@ fn errors_in_handler_files_show_no_secrets() {
             ("handlers/topic.yaml", "id: d\nkind: slack"),
         ],
         expect![[r#"
-            handlers/kind.yaml:3:1: unsupported action kind "slak"
+            handlers/kind.yaml:3:1: unsupported action kind "slak": did you mean slack?
             handlers/match.yaml:4:1: invalid match expression: parser: unexpected EOF line 1 char 11 in "level() ==". expected: "number","string","duration","identifier","TRUE","FALSE","==","(","-","!"
             handlers/matcher.yaml:4:23: invalid matcher `host=~db[0` at column 9: unclosed character class
-            handlers/option.yaml:1:31: failed to decode options into *post.HandlerConfig: "timeout" expected type duration (such as 30s), got string
+            handlers/option.yaml:1:41: failed to decode options into *post.HandlerConfig: "timeout" expected type duration (such as 30s), got string
             handlers/syntax.yaml:2:16: mapping values are not allowed in this context
-            handlers/topic.yaml: topic ID must contain only letters, numbers, '-', '.', ':' and '_'. ""
+            handlers/topic.yaml: `topic` is missing
             6 invalid, 0 valid
             exit 1
         "#]],
     );
+}
+
+#[test]
+fn errors_are_red_and_notes_are_yellow() {
+    use crate::terminal::{GREEN, PLAIN, RED, YELLOW};
+
+    for (line, expect) in [
+        ("a.tick:1:7: the type is not valid", RED),
+        ("  1 | var a text", PLAIN),
+        ("    |       ^", RED),
+        ("Note: a.tick: only the syntax was checked", YELLOW),
+        ("1 invalid, 2 valid", RED),
+        ("2 valid", GREEN),
+    ] {
+        assert_eq!(super::line_style(line), expect, "{line}");
+    }
 }

@@ -17,6 +17,25 @@ static DEFINITIONS: LazyLock<[Json; 3]> = LazyLock::new(|| {
 
 const TOP_KEYS: [&str; 5] = ["apiVersion", "kind", "metadata", "spec", "status"];
 
+/// The fields of Kubernetes' `ObjectMeta`, which the definitions do not list.
+const METADATA_KEYS: [&str; 15] = [
+    "name",
+    "namespace",
+    "labels",
+    "annotations",
+    "creationTimestamp",
+    "deletionGracePeriodSeconds",
+    "deletionTimestamp",
+    "finalizers",
+    "generateName",
+    "generation",
+    "managedFields",
+    "ownerReferences",
+    "resourceVersion",
+    "selfLink",
+    "uid",
+];
+
 /// Maximum length of the name of a resource.
 const MAX_NAME_BYTES: usize = 253;
 
@@ -47,6 +66,7 @@ pub(super) fn validate(resource: &Json) -> Result<(), Mistake> {
         return refuse("/apiVersion", format!("apiVersion must be {api_version}"));
     }
     check_keys("", resource, &TOP_KEYS)?;
+    check_keys("/metadata", &resource["metadata"], &METADATA_KEYS)?;
     if !is_name(text(&resource["metadata"]["name"])) {
         let message =
             "metadata.name must be lower-case letters and digits, with - or . between them";

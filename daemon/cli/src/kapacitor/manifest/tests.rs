@@ -103,8 +103,20 @@ fn a_mistake_in_a_resource_has_the_line_of_its_field() {
         (task("a", "{crit: high}"), "7:10: invalid var crit"),
         (task("a", "{}"), "5:3: t.yaml:5:16: missing value for var"),
         (handler("slak"), "6:3: spec.kind: unsupported action kind"),
+        (handler("email"), "6:3: spec.kind: unsupported action kind \"email\": did you mean smtp?"),
+        (handler("slack\noptions:\n  chanel: db"), "8:5: spec.options: "),
+        (handler("slack\noptions:\n  token: #sesame"), "8:5: YAML reads the value of `token` as"),
+        (handler("slack\noptions: {channel: #db}"), "7:13: YAML reads the value of `channel` as"),
+        (
+            resource("Task", "a, namspace: b", "{}"),
+            "3:21: unknown key `namspace`: did you mean `namespace`?",
+        ),
+        (
+            [handler("slack"), handler("smtp")].join("---\n"),
+            "10:12: a.yaml:1 also defines the KapacitorHandler h",
+        ),
         (handler("slack\nmatch: [team]"), "7:3: spec.match: invalid matcher"),
-        (handler("post\noptions: {timeout: sesame}"), "7:3: spec.options: "),
+        (handler("post\noptions: {timeout: sesame}"), "7:13: spec.options: "),
         (handler("post\noptions: {url: '${URL}'}"), "7:3: spec.options.url has ${NAME}"),
         (handler("post\noptions: {url: {secretKeyRef: a}}"), "7:3: spec.options.url: invalid"),
         (format!("# a\n---\n---\n{}", task("a", "{crt: 1}")), "10:10: the script has no var crt"),
@@ -114,6 +126,17 @@ fn a_mistake_in_a_resource_has_the_line_of_its_field() {
         assert!(!has_passed && said.starts_with(&format!("a.yaml:{expected}")), "{text}{said}");
         assert!(!said.contains("sesame"), "{said}");
     }
+}
+
+#[test]
+fn a_name_may_be_used_again_in_another_kind_namespace_or_folder() {
+    let files = folder(&[
+        ("a.yaml", &template()),
+        ("kind.yaml", &task("high", "{crit: 1}")),
+        ("namespace.yaml", &template().replace("high", "high, namespace: b")),
+        ("staging/a.yaml", &template()),
+    ]);
+    assert_eq!(run(&["check"], files.path(), ""), (true, "4 valid\n".to_owned()));
 }
 
 #[test]

@@ -102,8 +102,8 @@ async fn open(call: &Call, name: &str) -> Result<Subject, Failure> {
     };
     if let Some(name) = call.value("vars") {
         let vars: Vars = file::parse(name, &file::read(name)?)?;
-        let of_task_file = vars.get("vars").and_then(Json::as_object).cloned();
-        subject.rule.vars.extend(of_task_file.unwrap_or(vars));
+        let task_file_vars = vars.get("vars").and_then(Json::as_object).cloned();
+        subject.rule.vars.extend(task_file_vars.unwrap_or(vars));
     }
     let dbrps = define::dbrp_flags(call)?;
     if !dbrps.is_empty() {

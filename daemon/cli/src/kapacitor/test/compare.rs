@@ -8,7 +8,8 @@ use replay::SentAlert;
 use serde_json::Value as Json;
 
 use super::point_line::Line;
-use super::suite::Alert;
+use super::report;
+use super::suite::{Alert, Due};
 
 /// Maximum number of unexpected points shown.
 const MAX_SHOWN: usize = 10;
@@ -33,37 +34,78 @@ impl TimelineRow {
 /// Compares alerts. Every actual alert must be expected.
 pub(super) fn alerts(expected: &[Alert], got: &[SentAlert]) -> Vec<TimelineRow> {
     let mut left: Vec<&SentAlert> = got.iter().collect();
-    let moments = expected.iter().flat_map(|alert| alert.when.times().map(move |at| (at, alert)));
+    let mut moments = Vec::new();
+    let mut deadlines = Vec::new();
+    for alert in expected {
+        match alert.due {
+            Due::At(when) => moments.extend(when.times().map(|at| (at, alert))),
+            Due::By(deadline) => deadlines.push((deadline, alert)),
+        }
+    }
+
     let mut wrong = Vec::new();
     let mut rows = Vec::new();
-    let row = |at, alert: &Alert, got: Option<&SentAlert>, is_match| TimelineRow {
-        at,
-        expected: expected_lines(alert),
-        got: got.map(|got| got_lines(alert, got)).unwrap_or_default(),
-        is_match,
-    };
     for (at, alert) in moments {
         match left.iter().position(|got| got.at == at && fits(alert, got)) {
-            Some(found) => rows.push(row(at, alert, Some(left.remove(found)), true)),
+            Some(found) => rows.push(alert_row(at, alert, Some(left.remove(found)), true)),
             None => wrong.push((at, alert)),
         }
     }
+
+    // The expectations with fewer alerts to choose from choose first: exact times, then those with
+    // an id, then earlier deadlines.
+    deadlines.sort_by_key(|(deadline, alert)| (alert.id.is_none(), *deadline));
+    let mut missed = Vec::new();
+    for (deadline, alert) in deadlines {
+        match left.iter().position(|got| got.at <= deadline && fits(alert, got)) {
+            Some(found) => {
+                let sent = left.remove(found);
+                rows.push(alert_row(sent.at, alert, Some(sent), true));
+            }
+            None => missed.push((deadline, alert)),
+        }
+    }
+
     // Pair the remaining alerts by time, preferring those with the same id.
     for by_id in [true, false] {
         wrong.retain(|(at, alert)| {
             let is_like = |got: &&SentAlert| got.at == *at && (!by_id || has_id(alert, got));
             let found = left.iter().position(is_like);
-            rows.extend(found.map(|found| row(*at, alert, Some(left.remove(found)), false)));
+            rows.extend(found.map(|found| alert_row(*at, alert, Some(left.remove(found)), false)));
             found.is_none()
         });
     }
-    rows.extend(wrong.into_iter().map(|(at, alert)| row(at, alert, None, false)));
+    rows.extend(wrong.into_iter().map(|(at, alert)| alert_row(at, alert, None, false)));
+    for (deadline, alert) in missed {
+        rows.push(missed_deadline(deadline, alert, &mut left));
+    }
+
     rows.extend(left.into_iter().map(|got| {
         let body = &got.event.body;
         let first = format!("{} {}", body.level, body.id);
         TimelineRow::unexpected(got.at, vec![first, format!("message: {}", body.message), to(got)])
     }));
     rows
+}
+
+fn alert_row(at: Duration, alert: &Alert, got: Option<&SentAlert>, is_match: bool) -> TimelineRow {
+    let got = got.map(|got| got_lines(alert, got)).unwrap_or_default();
+    TimelineRow { at, expected: expected_lines(alert), got, is_match }
+}
+
+/// Pairs an expectation with an alert of its level and id, which came too late or differs in
+/// another property. Removes that alert from `left`.
+fn missed_deadline(deadline: Duration, alert: &Alert, left: &mut Vec<&SentAlert>) -> TimelineRow {
+    let found =
+        left.iter().position(|got| got.event.body.level == alert.level && has_id(alert, got));
+    let Some(found) = found else { return alert_row(deadline, alert, None, false) };
+
+    let sent = left.remove(found);
+    let mut row = alert_row(sent.at, alert, Some(sent), false);
+    if sent.at > deadline {
+        row.got.push(format!("{} too late", report::time(Duration(sent.at.0 - deadline.0))));
+    }
+    row
 }
 
 fn to(got: &SentAlert) -> String {
@@ -91,7 +133,11 @@ fn fits(alert: &Alert, got: &SentAlert) -> bool {
 
 fn expected_lines(alert: &Alert) -> Vec<String> {
     let id = alert.id.as_ref().map(|id| format!(" {id}")).unwrap_or_default();
-    let mut lines = vec![format!("{}{id}", alert.level)];
+    let by = match alert.due {
+        Due::At(_) => String::new(),
+        Due::By(deadline) => format!(" by {}", report::time(deadline)),
+    };
+    let mut lines = vec![format!("{}{id}{by}", alert.level)];
     lines.extend(alert.message.iter().map(|text| format!("message: {text}")));
     lines.extend(alert.details.iter().map(|text| format!("details: {text}")));
     lines.extend(alert.to.iter().map(|to| format!("to: {}", to.join(", "))));

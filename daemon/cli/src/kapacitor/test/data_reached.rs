@@ -178,8 +178,11 @@ fn missing(text: &str) -> Option<&str> {
     let after = |word| Some(text.split_once(word)?.1.split(' ').next().unwrap_or_default());
     let is_missing =
         text.contains(" missing ") || text.contains(" missing:") || text.ends_with(" not found");
-    let quoted = || text.split('"').nth(1);
-    quoted().or_else(|| after(" field ")).or_else(|| after(" tag ")).filter(|_| is_missing)
+    if !is_missing {
+        return None;
+    }
+    let quoted = text.split('"').nth(1);
+    quoted.or_else(|| after(" field ")).or_else(|| after(" tag "))
 }
 
 /// If no alert node evaluated any data, explains where the data stopped. Alerts on point counts,

@@ -42,8 +42,9 @@ pub(super) fn read(
     for source in sources {
         match source {
             Source::Line(line) => {
-                let of_line = line.points(start, &mut Interner::default(), place)?;
-                points.extend(of_line.into_iter().map(|point| Arrival::after(line.delay, point)));
+                let line_points = line.points(start, &mut Interner::default(), place)?;
+                points
+                    .extend(line_points.into_iter().map(|point| Arrival::after(line.delay, point)));
                 end = end.max(Duration(line.when.end().0 + line.delay.0));
             }
             Source::File(source) => {

@@ -181,7 +181,9 @@ fn log(all: &[LogLine]) -> String {
 pub(super) fn time(at: Duration) -> String {
     let mut text = at.to_go_string();
     for zero in ["m0s", "h0m"] {
-        if let Some(short) = text.strip_suffix(&zero[1..]).filter(|_| text.ends_with(zero)) {
+        if text.ends_with(zero)
+            && let Some(short) = text.strip_suffix(&zero[1..])
+        {
             text = short.to_owned();
         }
     }

@@ -74,7 +74,7 @@ pub(super) fn check(
         length = length.max(end);
     }
     let last = |when: When| when.times().last().unwrap_or_default();
-    length = test.alerts.iter().map(|alert| last(alert.when)).fold(length, Duration::max);
+    length = test.alerts.iter().map(|alert| alert.due.last()).fold(length, Duration::max);
     let written = test.written.iter().flat_map(|written| &written.0).flat_map(|(_, lines)| lines);
     length = written.map(|line| last(line.when)).fold(length, Duration::max);
     length = test.acknowledge.iter().map(|ack| ack.at).fold(length, Duration::max);

@@ -105,7 +105,9 @@ impl Subject {
         let task = folder::parse_task(path, &text).map_err(invalid)?;
         let mut rule = Rule { script: task.script, vars: task.vars, dbrps: task.dbrps };
         let mut template = None;
-        if let Some(root) = root.filter(|_| !task.template_id.is_empty()) {
+        if !task.template_id.is_empty()
+            && let Some(root) = root
+        {
             let (path, script) = read_template(&root, &task.template_id).map_err(invalid)?;
             rule.script = script;
             template = Some(path);
@@ -116,11 +118,12 @@ impl Subject {
     pub(super) fn plan(&self) -> Result<Script, String> {
         let Rule { script, vars, dbrps } = &self.rule;
         Script::plan(&self.id, script, vars, dbrps).map_err(|error| {
-            if let Some(holder) = self.holder.as_ref().filter(|_| error.line > 0) {
+            let has_line = error.line > 0;
+            if has_line && let Some(holder) = &self.holder {
                 return holder.script_error(&error);
             }
             let template =
-                self.template.as_deref().filter(|_| error.line > 0).map(find_files::shown);
+                if has_line { self.template.as_deref().map(find_files::shown) } else { None };
             error_excerpt::describe(template.as_ref().unwrap_or(&self.name), script, &error)
         })
     }

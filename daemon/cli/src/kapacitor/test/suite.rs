@@ -112,11 +112,30 @@ pub(super) struct File {
 pub(super) struct Alert {
     pub(super) level: Level,
     pub(super) id: Option<String>,
-    pub(super) when: When,
+    pub(super) due: Due,
     pub(super) message: Option<String>,
     pub(super) details: Option<String>,
     /// The complete list of receivers.
     pub(super) to: Option<Vec<String>>,
+}
+
+/// When an alert is expected.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(super) enum Due {
+    /// At each of these times.
+    At(When),
+    /// Once, at or before this time.
+    By(Duration),
+}
+
+impl Due {
+    /// The last time at which the alert is expected.
+    pub(super) fn last(self) -> Duration {
+        match self {
+            Self::At(when) => when.times().last().unwrap_or_default(),
+            Self::By(deadline) => deadline,
+        }
+    }
 }
 
 /// `ID at TIME`
@@ -237,10 +256,14 @@ impl Test {
 }
 
 impl Alert {
-    /// `CRITICAL cpu:host=a at 5m`
-    fn read(sentence: &str) -> Result<Self, String> {
-        let (what, when) = timing::read(sentence)?;
-        let form = "an alert is written as `CRITICAL ID at 5m`";
+    /// Parses `CRITICAL cpu:host=a at 5m` or `… by 5m`. `by_key` is the value of the key `by`.
+    fn read(sentence: &str, by_key: Option<Duration>) -> Result<Self, String> {
+        // `by` is looked for on both sides of `at`, so that neither becomes a part of the id.
+        let (what, by_after) = timing::read_deadline(sentence);
+        let (what, when) = timing::read(what)?;
+        let (what, by_before) = timing::read_deadline(what);
+
+        let form = "an alert is written as `CRITICAL ID at 5m` or `CRITICAL ID by 5m`";
         let (word, id) = what.split_once(char::is_whitespace).unwrap_or((what, ""));
         let level = Level::ALL.into_iter().find(|level| level.name() == word).ok_or_else(|| {
             let names = Level::ALL.map(Level::name);
@@ -250,11 +273,18 @@ impl Alert {
             );
             format!("unknown level {word:?}: {hint} ({form})")
         })?;
-        if when.at.is_none() && when.range.is_none() {
-            return Err(format!("{sentence:?} has no time: {form}"));
-        }
+
+        let has_times = when != When::default();
+        let deadlines: Vec<_> = [by_key, by_after, by_before].into_iter().flatten().collect();
+        let due = match (has_times, deadlines.as_slice()) {
+            (true, []) => Due::At(when),
+            (false, [deadline]) => Due::By(*deadline),
+            (false, []) => return Err(format!("{sentence:?} has no time: {form}")),
+            (false, _) => return Err("`by` appears twice".to_owned()),
+            (true, _) => return Err("`by` cannot be combined with `at` or `every`".to_owned()),
+        };
         let id = Some(id.trim().to_owned()).filter(|id| !id.is_empty());
-        Ok(Self { level, id, when, message: None, details: None, to: None })
+        Ok(Self { level, id, due, message: None, details: None, to: None })
     }
 }
 
@@ -393,6 +423,8 @@ impl<'de> Deserialize<'de> for Source {
 #[serde(deny_unknown_fields)]
 struct AlertKeys {
     alert: String,
+    #[serde(default, deserialize_with = "read_duration")]
+    by: Option<Duration>,
     message: Option<String>,
     details: Option<String>,
     to: Option<OneOrMore>,
@@ -409,17 +441,17 @@ impl Entry for Alert {
     type Keys = AlertKeys;
 
     fn from_sentence(sentence: &str) -> Result<Self, String> {
-        Self::read(sentence)
+        Self::read(sentence, None)
     }
 
     fn from_keys(keys: AlertKeys) -> Result<Self, String> {
-        let AlertKeys { alert, message, details, to } = keys;
+        let AlertKeys { alert, by, message, details, to } = keys;
         let to = to.map(|to| match to {
             OneOrMore::One(one) => vec![one],
             OneOrMore::More(more) => more,
         });
         to.iter().flatten().try_for_each(|name| Receiver::check_name(name))?;
-        Ok(Self { message, details, to, ..Self::read(&alert)? })
+        Ok(Self { message, details, to, ..Self::read(&alert, by)? })
     }
 }
 

@@ -154,7 +154,7 @@ impl Suites {
         let mut subject = match suite.origin() {
             Origin::File(path) => {
                 self.read.insert(folder.join(path));
-                let wanted = suite.task.as_deref().filter(|_| suite.script.is_some());
+                let wanted = if suite.script.is_some() { suite.task.as_deref() } else { None };
                 Subject::read(&folder.join(path), wanted, &self.folders)?
             }
             Origin::Running(id) => {

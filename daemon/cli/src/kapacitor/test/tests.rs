@@ -1,5 +1,6 @@
 //! Runs the command as users do: on the examples, on the page in the docs, and on failing tests.
 
+mod deadlines;
 mod folders;
 mod split;
 

@@ -83,6 +83,14 @@ pub(super) fn read_delay(sentence: &str) -> (&str, Duration) {
     }
 }
 
+/// Splits `by 5m` off the end of a line.
+pub(super) fn read_deadline(sentence: &str) -> (&str, Option<Duration>) {
+    match last_words(sentence) {
+        Some(("by", time, before)) if let Some(by) = duration(time) => (before, Some(by)),
+        _ => (sentence, None),
+    }
+}
+
 /// Returns the last two words, and the text before them.
 fn last_words(text: &str) -> Option<(&str, &str, &str)> {
     let (rest, last) = text.trim_end().rsplit_once(char::is_whitespace)?;
@@ -96,7 +104,7 @@ fn last_words(text: &str) -> Option<(&str, &str, &str)> {
 pub(super) fn unknown_word(what: &str) -> Option<(&str, Duration)> {
     let (word, time, _) = last_words(what)?;
     let is_word = word.chars().all(char::is_alphabetic);
-    Some((word, duration(time)?)).filter(|_| is_word)
+    if is_word { Some((word, duration(time)?)) } else { None }
 }
 
 /// Parses `5m`, `1h30m` or `0`. The limit is a century, so that sums cannot overflow.

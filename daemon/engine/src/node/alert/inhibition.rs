@@ -7,7 +7,7 @@ use crate::snapshot::codec::{Codec, Decoded, Decoder, Encoder};
 
 #[derive(Clone, Default)]
 pub(super) struct Inhibition {
-    pub(super) is_on: bool,
+    pub(super) is_firing: bool,
     /// Empty until the alert first inhibits. A snapshot shares it, because a copy of its own would
     /// prolong the inhibition.
     pub(super) inhibitor: Arc<OnceLock<Inhibitor>>,
@@ -15,11 +15,11 @@ pub(super) struct Inhibition {
 
 impl Codec for Inhibition {
     fn encode(&self, to: &mut Encoder<'_>) {
-        self.is_on.encode(to);
+        self.is_firing.encode(to);
     }
 
     fn decode(from: &mut Decoder<'_>) -> Decoded<Self> {
-        Ok(Self { is_on: from.read()?, ..Self::default() })
+        Ok(Self { is_firing: from.read()?, ..Self::default() })
     }
 
     fn heap_bytes(&self) -> usize {

@@ -82,7 +82,7 @@ impl ValueLog {
         (level == Level::Ok).then(|| std::mem::take(self))
     }
 
-    /// The id of the alert, while it is on.
+    /// The id of the alert, while it is firing.
     pub(super) fn id(&self) -> Option<&Str> {
         self.id.as_ref()
     }
@@ -95,10 +95,10 @@ impl ValueLog {
         let conditions = alert.conditions.iter().zip(&Level::ALL[1..]).rev();
         let conditions = conditions.filter_map(|(lambda, level)| Some((*level, lambda.as_ref()?)));
         let field = |(name, values): &(Str, VecDeque<(Time, f64)>)| {
-            let of = |(level, lambda): (Level, &Lambda)| {
+            let level_thresholds = |(level, lambda): (Level, &Lambda)| {
                 thresholds(&lambda.expr, name).into_iter().map(move |number| (level, number))
             };
-            let thresholds = conditions.clone().flat_map(of).collect();
+            let thresholds = conditions.clone().flat_map(level_thresholds).collect();
             JudgedField { name: name.clone(), values: values.clone().into(), thresholds }
         };
         JudgedValues {
@@ -157,8 +157,12 @@ pub(crate) fn thresholds(condition: &Expr, field: &str) -> Vec<f64> {
             ExprKind::Binary {
                 op: Less | LessEqual | Greater | GreaterEqual, left, right, ..
             } => {
-                found.extend(constant(right).filter(|_| is_field(left)));
-                found.extend(constant(left).filter(|_| is_field(right)));
+                if is_field(left) {
+                    found.extend(constant(right));
+                }
+                if is_field(right) {
+                    found.extend(constant(left));
+                }
             }
             _ => {}
         }

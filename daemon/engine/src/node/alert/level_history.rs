@@ -140,7 +140,10 @@ impl LevelHistory {
     pub(super) fn step(&mut self, rules: &Rules, time: Time, level: Level) -> LevelChange {
         let previous = std::mem::replace(&mut self.level, level);
         let changed = previous != level;
-        let last = self.present.filter(|_| time < self.last).unwrap_or(self.last);
+        let last = match self.present {
+            Some(present) if time < self.last => present,
+            _ => self.last,
+        };
         let expired = !changed && rules.interval.0 != 0 && time.since(last) >= rules.interval;
         if let Some((low, high)) = rules.flapping {
             self.newest = (self.newest + 1) % self.ring.len();

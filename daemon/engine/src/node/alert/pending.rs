@@ -101,8 +101,10 @@ impl Delay {
                 None
             } else if holds {
                 start.or(Some(time))
+            } else if judgement.undecided[i] {
+                start
             } else {
-                start.filter(|_| judgement.undecided[i])
+                None
             };
             if holds && since.is_some_and(|start| time.since(start) >= self.duration) {
                 entered = level;

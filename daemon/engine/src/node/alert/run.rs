@@ -65,7 +65,7 @@ pub(crate) struct AlertNode {
     /// Finds the group of an observed point, if a `groupBy` lies in between.
     grouper: Option<Box<Grouper>>,
     /// For a `deadman`: the next count with tags must call [`Evaluator::end_no_data`], in case the
-    /// alert that there is no data at all is still on.
+    /// alert that there is no data at all is still firing.
     checks_no_data: bool,
     /// Barriers let the time of `.for()` and `.keepFor()` pass. False if the only barriers are
     /// those that delete their group.
@@ -418,12 +418,12 @@ impl RunningNode for AlertNode {
     }
 
     fn needs_group(&self, group: &Group) -> bool {
-        self.states.is_on_or_pending(group)
+        self.states.is_firing_or_pending(group)
     }
 
-    /// The memory that the member's topics and handlers need for the alerts that are on or pending.
+    /// The memory that the member's topics and handlers need for firing or pending alerts.
     fn reserved(&self) -> usize {
-        self.states.count_on_or_pending() * crate::node::stats::ALERT_BYTES
+        self.states.count_firing_or_pending() * crate::node::stats::ALERT_BYTES
     }
 
     fn drop_caches(&mut self) {

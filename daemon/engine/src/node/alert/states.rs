@@ -31,7 +31,8 @@ pub(super) struct AlertState {
     pub(super) pending: Option<Box<Pending>>,
     pub(super) kept: Option<Box<Kept>>,
     pub(super) last: LastData,
-    /// The tags that the alert has gained. While it is on, they change only when its level rises.
+    /// The tags that the alert has gained. While it is firing, they change only when its level
+    /// rises.
     pub(super) gained: Tags,
     pub(super) history: LevelHistory,
     pub(super) texts: GroupTexts,
@@ -84,8 +85,10 @@ impl Tracked {
     /// The level that topics and receivers should have. `None` while that is unknown, or while
     /// flapping or an inhibitor holds events back.
     pub(super) fn sent_level(&self) -> Option<Level> {
-        let level = self.slot.as_ref().map_or(Some(Level::Ok), |state| state.history.sent_level());
-        level.filter(|_| self.has_level)
+        if !self.has_level {
+            return None;
+        }
+        self.slot.as_ref().map_or(Some(Level::Ok), |state| state.history.sent_level())
     }
 }
 
@@ -99,7 +102,7 @@ pub(super) struct States {
 }
 
 impl Tracked {
-    fn is_on_or_pending(&self) -> bool {
+    fn is_firing_or_pending(&self) -> bool {
         self.slot.as_deref().is_some_and(|state| {
             let level = state.history.level().max(state.history.published());
             level != Level::Ok || state.pending.is_some()
@@ -126,7 +129,7 @@ impl States {
         // Two groups may share an alert id. A new group must not take over and end the alert of the
         // other one, which sends only changes and would not raise it again.
         let reads_topics = !has_level
-            && !node.other_owner(point, out).is_some_and(|owner| self.is_on_or_pending(&owner));
+            && !node.other_owner(point, out).is_some_and(|owner| self.is_firing_or_pending(&owner));
         let tracked = self.entry(point.group, id);
         tracked.has_level = true;
         if reads_topics {
@@ -179,18 +182,18 @@ impl States {
         self.groups.get_mut(group).into_iter().chain(by_id)
     }
 
-    /// True if an alert of this group is on, here or in its topics, or waits for `.for()`.
-    pub(super) fn is_on_or_pending(&self, group: &Group) -> bool {
+    /// True if an alert of this group is firing, here or in its topics, or waits for `.for()`.
+    pub(super) fn is_firing_or_pending(&self, group: &Group) -> bool {
         let ids = self.ids.as_ref().and_then(|ids| ids.get(group));
         let by_id = ids.into_iter().flat_map(FxHashMap::values);
-        self.groups.get(group).into_iter().chain(by_id).any(Tracked::is_on_or_pending)
+        self.groups.get(group).into_iter().chain(by_id).any(Tracked::is_firing_or_pending)
     }
 
-    pub(super) fn count_on_or_pending(&self) -> usize {
+    pub(super) fn count_firing_or_pending(&self) -> usize {
         let by_group = self.groups.iter().map(|(_, tracked)| tracked);
         let by_id =
             self.ids.iter().flat_map(|groups| groups.iter()).flat_map(|(_, ids)| ids.values());
-        by_group.chain(by_id).filter(|tracked| tracked.is_on_or_pending()).count()
+        by_group.chain(by_id).filter(|tracked| tracked.is_firing_or_pending()).count()
     }
 
     /// See [`super::AlertNode::keep_silent_alerts`]. Returns true if there were any.

@@ -66,6 +66,9 @@ pub struct UserQuery {
 }
 
 impl UserQuery {
+    /// # Errors
+    /// Unless the text is a `SELECT` that only reads, and names exactly one database and retention
+    /// policy.
     pub fn parse(text: &str) -> Result<Self, String> {
         let Select { text, mut sources, .. } = Select::parse(text)?;
         read_only::check(&text)?;

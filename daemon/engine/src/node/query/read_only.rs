@@ -8,7 +8,10 @@ use crate::effect::Query;
 use crate::node::ensure;
 
 impl Query {
-    /// Fails if the statement might make InfluxDB do more than read. Call it before sending.
+    /// Checks the statement. Call it before sending.
+    ///
+    /// # Errors
+    /// If the statement might make InfluxDB do more than read.
     pub fn check_read_only(&self) -> Result<(), String> {
         check(&self.statement)
     }

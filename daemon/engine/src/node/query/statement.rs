@@ -140,9 +140,11 @@ impl Statement {
     }
 
     fn batch(&self, series: Series, tick: Time) -> Batch {
-        let last = series.points.last().map(|point| point.time).filter(|_| self.interval.is_some());
         let (_, stop) = self.range(tick);
-        let tmax = last.unwrap_or(stop);
+        let tmax = match series.points.last() {
+            Some(last) if self.interval.is_some() => last.time,
+            _ => stop,
+        };
         let tags = series.tags.iter().map(|(key, _)| key.clone()).collect();
         series.into_batch(&Dimensions { by_name: self.definition.by_name, tags }, tmax)
     }

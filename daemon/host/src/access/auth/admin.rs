@@ -51,6 +51,11 @@ impl AdminAccess {
     }
 
     /// Checks the signature and expiry of a token. Returns the ids of the clusters that it is for.
+    ///
+    /// # Errors
+    /// [`AdminTokenError::UnknownKey`] if no admin key has signed the token, and
+    /// [`AdminTokenError::Expired`] if it has run out. The other variants mean that it is not an
+    /// admin token.
     pub fn verify(&self, token: &str, now: Time) -> Result<Vec<String>, AdminTokenError> {
         let jwt = Jwt::parse(token)?;
         let signature =

@@ -88,8 +88,14 @@ impl HostRight {
     }
 
     /// Rejects a definition that lacks the permission. `needs` describes the actions that need it.
+    ///
+    /// # Errors
+    /// [`ExecDenied`] with all of `needs`, if there are any and the permission is missing.
     pub fn check(&self, needs: impl IntoIterator<Item = String>) -> Result<(), ExecDenied> {
-        let actions: Vec<String> = needs.into_iter().filter(|_| !self.is_full).collect();
+        if self.is_full {
+            return Ok(());
+        }
+        let actions: Vec<String> = needs.into_iter().collect();
         if actions.is_empty() { Ok(()) } else { Err(ExecDenied { actions, remedy: self.remedy }) }
     }
 }

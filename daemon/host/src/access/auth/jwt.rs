@@ -46,6 +46,9 @@ pub struct Jwt<'a> {
 }
 
 impl<'a> Jwt<'a> {
+    /// # Errors
+    /// [`JwtError::Segments`] unless the text has three parts, and [`JwtError::Malformed`] if its
+    /// header or signature cannot be decoded.
     pub fn parse(text: &'a str) -> Result<Self, JwtError> {
         let [head, claims, signature] = text.splitn(4, '.').collect::<Vec<_>>()[..] else {
             return Err(JwtError::Segments);
@@ -64,6 +67,10 @@ impl<'a> Jwt<'a> {
     }
 
     /// Verifies the token with the shared secret, and returns the name of its user.
+    ///
+    /// # Errors
+    /// If `secret` is empty or has not signed the token, if the token is not valid at `now` or
+    /// never expires, or if it names no user. [`JwtError`] says which.
     pub fn user(&self, secret: &Secret, now: Time) -> Result<String, JwtError> {
         let algorithm = match &*self.algorithm {
             "HS256" => hmac::HMAC_SHA256,

@@ -143,6 +143,9 @@ impl Passwords {
         Ok(is_correct)
     }
 
+    /// # Errors
+    /// [`HashError::TooLong`] if bcrypt would truncate the password, [`HashError::Busy`] if too
+    /// many are waiting, and [`HashError::Entropy`] if there is no salt.
     pub async fn hash(&self, password: Secret) -> Result<Password, HashError> {
         let turn = self.wait_for_bcrypt().await?;
         let cost = self.cost;

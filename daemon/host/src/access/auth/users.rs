@@ -90,11 +90,23 @@ impl Users {
         old != new
     }
 
+    /// # Errors
+    /// [`UserError::Exists`] or [`UserError::InFile`] if the name is in use, and
+    /// [`UserError::Disk`] if the user cannot be stored.
+    ///
+    /// # Panics
+    /// If the password is not a hash.
     pub fn create(&self, user: User) -> Result<Arc<User>, UserError> {
         let _changing = self.begin_change(&user.name)?;
         if self.find(&user.name).is_some() { Err(UserError::Exists) } else { self.put(user) }
     }
 
+    /// # Errors
+    /// [`UserError::Missing`] if there is no such user, [`UserError::InFile`] if the users file
+    /// defines it, and [`UserError::Disk`] if the change cannot be stored.
+    ///
+    /// # Panics
+    /// If the new password is not a hash.
     pub fn change(&self, name: &str, change: UserChange) -> Result<Arc<User>, UserError> {
         let _changing = self.begin_change(name)?;
         let old = Arc::unwrap_or_clone(self.find(name).ok_or(UserError::Missing)?);
@@ -113,6 +125,10 @@ impl Users {
     }
 
     /// Succeeds even if the user does not exist.
+    ///
+    /// # Errors
+    /// [`UserError::InFile`] if the users file defines the user, and [`UserError::Disk`] if the
+    /// deletion cannot be stored.
     pub fn delete(&self, name: &str) -> Result<(), UserError> {
         let _changing = self.begin_change(name)?;
         self.store.delete(USERS, name)?;

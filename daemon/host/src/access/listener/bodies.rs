@@ -74,7 +74,7 @@ impl Bodies {
         BODY_LIMIT.min(self.max_bytes / 2)
     }
 
-    /// Counts the requests that were refused because of [`MAX_BYTES`] or [`MAX_LINES`].
+    /// Counts the requests that were refused because of `MAX_BYTES` or [`MAX_LINES`].
     pub fn refused(&self) -> u64 {
         self.refused.load(Ordering::Relaxed)
     }
@@ -113,13 +113,13 @@ impl Reservation {
     fn grow(&self, bytes: usize) -> bool {
         self.bytes.fetch_add(bytes, Ordering::Relaxed);
         let held = self.bodies.held.fetch_add(bytes, Ordering::Relaxed) + bytes;
-        let of_address = self.address.map_or(0, |address| {
+        let address_bytes = self.address.map_or(0, |address| {
             let mut by_address = self.bodies.by_address.lock();
-            let of_address = by_address.entry(address).or_default();
-            *of_address += bytes;
-            *of_address
+            let address_bytes = by_address.entry(address).or_default();
+            *address_bytes += bytes;
+            *address_bytes
         });
-        let fits = held <= self.bodies.max_bytes && of_address <= self.bodies.max_bytes / 2;
+        let fits = held <= self.bodies.max_bytes && address_bytes <= self.bodies.max_bytes / 2;
         if !fits && !self.exceeded.swap(true, Ordering::Relaxed) {
             self.bodies.refused.fetch_add(1, Ordering::Relaxed);
         }
@@ -283,11 +283,11 @@ mod tests {
     #[test]
     fn one_address_gets_half_of_the_limit() {
         let bodies = Arc::new(Bodies { max_bytes: 100, ..Bodies::default() });
-        let of = |last| Reservation::new(bodies.clone(), Some([192, 0, 2, last].into()));
-        let first = of(1);
+        let reserve = |last| Reservation::new(bodies.clone(), Some([192, 0, 2, last].into()));
+        let first = reserve(1);
         assert!(first.grow(50));
-        assert!(!of(1).grow(1));
-        assert!(of(2).grow(50));
+        assert!(!reserve(1).grow(1));
+        assert!(reserve(2).grow(50));
         drop(first);
         assert!(bodies.by_address.lock().is_empty());
     }

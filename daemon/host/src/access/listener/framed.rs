@@ -18,13 +18,20 @@ pub const MAX_BYTES: usize = 64 << 10;
 pub const IDLE_TIME: Duration = Duration::from_mins(1);
 
 /// Sends a message in one piece, so that it usually takes one packet.
+///
+/// # Errors
+/// The stream's error. Part of the message may have been sent, so the stream cannot be used again.
 pub async fn send(stream: &mut (impl AsyncWrite + Unpin), content: &[u8]) -> io::Result<()> {
     let length = (content.len() as u32).to_be_bytes();
     stream.write_all(&[&length, content].concat()).await?;
     stream.flush().await
 }
 
-/// Reads the next message. Fails if it is too large, or if the connection ends.
+/// Reads the next message.
+///
+/// # Errors
+/// [`ErrorKind::InvalidData`] if the message exceeds [`MAX_BYTES`], or the stream's error if the
+/// connection ends.
 pub async fn receive(stream: &mut (impl AsyncRead + Unpin)) -> io::Result<Vec<u8>> {
     let length = stream.read_u32().await? as usize;
     if length > MAX_BYTES {

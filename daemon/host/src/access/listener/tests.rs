@@ -60,10 +60,10 @@ async fn listen(limits: &ListenerLimits) -> Listening {
     let at = listener.local_addr().unwrap();
     let (stop, stops) = watch::channel(false);
     let slow = Arc::<Slow>::default();
-    let of_handler = slow.clone();
+    let handler_state = slow.clone();
     let respond_slowly = move || async move {
-        of_handler.has_begun.notify_one();
-        of_handler.may_end.notified().await;
+        handler_state.has_begun.notify_one();
+        handler_state.may_end.notified().await;
         "done"
     };
     let router = Router::new()

@@ -43,6 +43,9 @@ pub struct MemberTls {
 }
 
 /// Builds mutual TLS that accepts only peers with one of these keys.
+///
+/// # Errors
+/// If `keys` is empty, or a certificate cannot be generated.
 pub fn keyed(keys: &[Key]) -> anyhow::Result<MemberTls> {
     let mut roots = RootCertStore::empty();
     let mut issuers = Vec::new();
@@ -61,26 +64,27 @@ pub fn keyed(keys: &[Key]) -> anyhow::Result<MemberTls> {
 
     let provider = Arc::new(ring::default_provider());
     let roots = Arc::new(roots);
-    let of_members =
+    let client_verifier =
         WebPkiClientVerifier::builder_with_provider(roots.clone(), provider.clone()).build()?;
     let mut server = ServerConfig::builder_with_provider(provider.clone())
         .with_protocol_versions(&[&TLS13])?
-        .with_client_cert_verifier(of_members.clone())
+        .with_client_cert_verifier(client_verifier.clone())
         .with_single_cert(chain.clone(), private())?;
     // Disable resumption, so that every handshake presents a certificate.
     server.session_storage = Arc::new(NoServerSessionStorage {});
     server.send_tls13_tickets = 0;
-    let of_keys = WebPkiServerVerifier::builder_with_provider(roots, provider.clone()).build()?;
+    let server_verifier =
+        WebPkiServerVerifier::builder_with_provider(roots, provider.clone()).build()?;
     let mut client = ClientConfig::builder_with_provider(provider)
         .with_protocol_versions(&[&TLS13])?
         .dangerous()
-        .with_custom_certificate_verifier(Arc::new(AnyHost(of_keys)))
+        .with_custom_certificate_verifier(Arc::new(AnyHost(server_verifier)))
         .with_client_auth_cert(chain, private())?;
     client.resumption = Resumption::disabled();
     server.alpn_protocols = vec![b"h2".to_vec(), framed::PROTOCOL.to_vec()];
     client.alpn_protocols = vec![b"h2".to_vec()];
     let tls = TlsAcceptor::from(Arc::new(server));
-    let acceptor = Acceptor { tls, members: Some(of_members), invitation: None };
+    let acceptor = Acceptor { tls, members: Some(client_verifier), invitation: None };
     Ok(MemberTls { acceptor, client })
 }
 

@@ -30,8 +30,8 @@ struct PipeBuffer {
 impl Pipe {
     pub(super) fn start(to: impl Write + Send + 'static) -> io::Result<Self> {
         let shared = Arc::new(Shared::default());
-        let of_thread = shared.clone();
-        thread::Builder::new().name("log".to_owned()).spawn(move || of_thread.run(to))?;
+        let writer = shared.clone();
+        thread::Builder::new().name("log".to_owned()).spawn(move || writer.run(to))?;
         Ok(Self(shared))
     }
 
@@ -112,7 +112,12 @@ mod tests {
         let pipe = Pipe::start(ours).expect("a thread");
         let line = [&[b'x'; 999][..], b"\n"].concat();
         // More than the socket and the buffer can hold, and there is no reader.
-        let lost = (0..20_000).filter(|_| pipe.write(&line).is_err()).count();
+        let mut lost: usize = 0;
+        for _ in 0..20_000 {
+            if pipe.write(&line).is_err() {
+                lost += 1;
+            }
+        }
         assert!(lost > 5_000, "{lost}");
         let reader = thread::spawn(move || BufReader::new(theirs).lines().count());
         pipe.flush()(DEADLINE);

@@ -14,12 +14,15 @@ pub(crate) fn set_tcp_user_timeout(stream: &TcpStream, timeout: Duration) {
     let _ = rustix::net::sockopt::set_tcp_user_timeout(stream, timeout.as_millis() as u32);
 }
 
-/// Like [`set_tcp_user_timeout`], for all connections of a client.
+/// Like `set_tcp_user_timeout`, for all connections of a client.
 pub fn with_tcp_user_timeout(client: ClientBuilder, timeout: Duration) -> ClientBuilder {
     client.tcp_user_timeout(timeout)
 }
 
 /// Opens a directory, and returns the path without links of the very directory that was opened.
+///
+/// # Errors
+/// If the path is not an accessible directory, or the system does not tell its real path.
 pub fn open_directory(path: &Path) -> io::Result<(OwnedFd, PathBuf)> {
     let flags = OFlags::PATH | OFlags::DIRECTORY | OFlags::CLOEXEC;
     let directory = rustix::fs::open(path, flags, Mode::empty())?;
@@ -37,8 +40,8 @@ pub fn available_cores() -> f64 {
 fn cpu_quota(read: impl Fn(&Path) -> Option<String>) -> f64 {
     let quotas = cgroups("cpu", &read).into_iter().filter_map(|group| {
         let file = |name| read(&group.join(name));
-        let of_version_1 = || Some(file("cpu.cfs_quota_us")? + &file("cpu.cfs_period_us")?);
-        let text = file("cpu.max").or_else(of_version_1)?;
+        let read_v1_quota = || Some(file("cpu.cfs_quota_us")? + &file("cpu.cfs_period_us")?);
+        let text = file("cpu.max").or_else(read_v1_quota)?;
         // A group without a quota has `max` or `-1`.
         let mut numbers = text.split_whitespace().map_while(|word| word.parse::<u32>().ok());
         Some(f64::from(numbers.next()?) / f64::from(numbers.next()?))

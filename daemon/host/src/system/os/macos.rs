@@ -22,12 +22,15 @@ static SYSTEM: LazyLock<Option<Mutex<System>>> =
 /// macOS has no such option, so its default timeouts apply.
 pub(crate) fn set_tcp_user_timeout(_stream: &TcpStream, _timeout: Duration) {}
 
-/// See [`set_tcp_user_timeout`].
+/// See `set_tcp_user_timeout`.
 pub fn with_tcp_user_timeout(client: ClientBuilder, _timeout: Duration) -> ClientBuilder {
     client
 }
 
 /// Opens a directory, and returns the path without links of the very directory that was opened.
+///
+/// # Errors
+/// If the path is not an accessible directory, or the system does not tell its real path.
 pub fn open_directory(path: &Path) -> io::Result<(OwnedFd, PathBuf)> {
     let flags = OFlags::RDONLY | OFlags::DIRECTORY | OFlags::CLOEXEC;
     let directory = rustix::fs::open(path, flags, Mode::empty())?;

@@ -26,9 +26,10 @@ impl Member {
     /// Probes a member that gossip sees as alive, after a closed connection, a failed call or an
     /// unanswered ping.
     pub(in crate::member) fn direct_probe(&mut self, member: MemberId) {
-        let Some(boot) = self.gossip.boot_of(&member).filter(|_| self.is_active(member)) else {
+        if !self.is_active(member) {
             return;
-        };
+        }
+        let Some(boot) = self.gossip.boot_of(&member) else { return };
         let Some(to) = self.gossip.destination(&member) else { return };
         let purpose = Purpose::DirectProbe(boot);
         let was_refused =

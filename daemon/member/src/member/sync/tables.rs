@@ -151,7 +151,10 @@ impl Member {
             }
         }
         self.merge_rows(from, rows);
-        if let Some(peer) = self.peers.get_mut(&from).filter(|_| table == Positions && is_last) {
+        if table == Positions
+            && is_last
+            && let Some(peer) = self.peers.get_mut(&from)
+        {
             peer.positions_synced = true;
             self.events.positions_synced(from);
         }

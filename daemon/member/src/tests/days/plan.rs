@@ -153,8 +153,9 @@ impl Day {
 
     /// The points of a rule at this time, in line protocol.
     pub(super) fn lines(&self, rule: &Rule, at: Seconds) -> String {
-        let of_rule = self.series.iter().filter(|series| series.rule.name == rule.name);
-        let alive = of_rule.filter(|series| !rule.is_deadman() || series.level(at) == Level::Ok);
+        let rule_series = self.series.iter().filter(|series| series.rule.name == rule.name);
+        let alive =
+            rule_series.filter(|series| !rule.is_deadman() || series.level(at) == Level::Ok);
         let line = |series: &Series| {
             let team = if series.team.is_empty() { "" } else { ",team=" };
             let tags = format!("host={}{team}{}", series.host, series.team);

@@ -28,7 +28,7 @@ const TIMES: &[&str] = &[
 ];
 
 /// A handler may go off duty at the end of its `interval`, and then the fallback waits for its own.
-const PATIENCE: Duration = Duration::from_secs(11 * 60);
+const MAX_DELAY: Duration = Duration::from_secs(11 * 60);
 const TICK: Duration = Duration::from_secs(20);
 
 #[derive(Clone, Debug)]
@@ -69,7 +69,7 @@ struct Judge {
     world: World,
     /// The lowest level that each handler takes.
     lowest: BTreeMap<Str, Level>,
-    /// The alerts that are on at the receivers, by handler and id.
+    /// The alerts that are firing at the receivers, by handler and id.
     open: BTreeMap<(Str, Str), Level>,
     /// The level of each alert that should be known, and since when no one has had it.
     untold: BTreeMap<Str, (Level, Time)>,
@@ -117,7 +117,7 @@ impl Judge {
             let now = self.world.now;
             let known = self.untold.get(id).filter(|(untold, _)| *untold == level);
             let since = known.map_or(now, |(_, since)| *since);
-            assert!(now.since(since) <= PATIENCE, "no one is told that {id} is {level}");
+            assert!(now.since(since) <= MAX_DELAY, "no one is told that {id} is {level}");
             self.untold.insert(id.clone(), (level, since));
         }
     }
@@ -172,7 +172,7 @@ proptest! {
         for id in IDS {
             judge.take(&Step::Act(format!("{id}=O")));
         }
-        judge.pass(PATIENCE);
+        judge.pass(MAX_DELAY);
         prop_assert!(judge.open.is_empty(), "still open: {:?}", judge.open);
     }
 }

@@ -1,12 +1,11 @@
 //! Plans and makes the changes of topic handlers for a folder.
-//!
-//! Any option may be a secret, and the output ends up in the logs of CI systems. So no value of an
-//! option is shown.
+
+mod diff;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use alert::{HandlerSpec, REDACTED};
+use alert::HandlerSpec;
 use client::folder::{describe_error, hide_options};
 use member::{Command, Member};
 use notify::Handler;
@@ -14,7 +13,6 @@ use receiver::Action;
 use rpc::{SpecKey, SpecState};
 use runtime::definition::{TaskError, TaskResult};
 use runtime::runner::Runner;
-use serde_json::Value as Json;
 
 use super::report::{Files, Report};
 use super::scope::{Origin, Scope, check_size};
@@ -65,7 +63,8 @@ impl HandlerPlan {
             let Some(Some(handler)) = report.check(file, build(spec, old, scope)) else { continue };
             let new = handler.spec();
             let old = old.map(|old| &old.spec);
-            report.change(name(id), old.map(|old| render(old, None)), Some(render(new, old)));
+            let before = old.map(|old| diff::render(old, None, Some(new)));
+            report.change(name(id), before, Some(diff::render(new, old, None)));
             if let Some(finding) = missing_section(&sections, handler.action()) {
                 report.note(format!("{}: {}", name(id), new.redact(&finding.to_string())));
             }
@@ -77,7 +76,7 @@ impl HandlerPlan {
         }
         for (id, old) in existing.iter().filter(|(id, _)| !files.contains_key(id)) {
             if scope.prunes(&name(id), old.origin(), report) {
-                report.change(name(id), Some(render(&old.spec, None)), None);
+                report.change(name(id), Some(diff::render(&old.spec, None, None)), None);
                 plan.deletions.push(id.clone());
             }
         }
@@ -190,21 +189,4 @@ fn build(
 
 fn name((topic, id): &HandlerId) -> String {
     format!("handler {id} of topic {topic}")
-}
-
-/// Renders a handler for a diff, and marks the options that have another value in `old`.
-fn render(spec: &HandlerSpec, old: Option<&HandlerSpec>) -> String {
-    let matching = spec.matching.to_string();
-    let fields = [("set", &spec.set), ("kind", &spec.kind), ("match", &matching)];
-    let fields = fields.into_iter().filter(|(_, value)| !value.is_empty());
-    let public = spec.public_options();
-    let options = spec.options.iter().map(|(name, value)| {
-        let is_changed =
-            old.and_then(|old| old.options.get(name)).is_some_and(|before| before != value);
-        let source = if public[name] == *value { "" } else { " from a secret" };
-        format!("option {name}: {REDACTED}{source}{}\n", if is_changed { " (changed)" } else { "" })
-    });
-    let notify =
-        spec.notify.iter().map(|block| format!("notify: {}\n", Json::Object(block.clone())));
-    fields.map(|(name, value)| format!("{name}: {value}\n")).chain(notify).chain(options).collect()
 }

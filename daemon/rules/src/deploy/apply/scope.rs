@@ -57,7 +57,10 @@ impl<'a> Scope<'a> {
 
     /// Returns the set for a definition of the folder. `old` is the one that it has, if it exists.
     pub(crate) fn set_for(self, old: Option<&str>) -> String {
-        old.filter(|_| self.request.set.is_empty()).unwrap_or(&self.request.set).to_owned()
+        match old {
+            Some(old) if self.request.set.is_empty() => old.to_owned(),
+            _ => self.request.set.clone(),
+        }
     }
 
     /// Checks that the folder may change an existing definition. A folder without a set acts like

@@ -50,7 +50,7 @@ fn needed_by_matchers(
     possible: &BTreeSet<Str>,
 ) -> Option<BTreeSet<String>> {
     let matchers = Matchers::parse(texts.iter().map(String::as_str)).ok()?;
-    let (of_task, others): (Vec<&Matcher>, Vec<_>) =
+    let (task_matchers, others): (Vec<&Matcher>, Vec<_>) =
         matchers.iter().partition(|matcher| matcher.is_about_task());
     let missing = others.into_iter().filter_map(|matcher| match matcher.field() {
         Field::Tag(name) if !possible.contains(&**name) && !matcher.accepts("") => {
@@ -59,7 +59,7 @@ fn needed_by_matchers(
         _ => None,
     });
     let missing: BTreeSet<String> = missing.collect();
-    let is_for_task = of_task.iter().all(|matcher| matcher.accepts(task));
+    let is_for_task = task_matchers.iter().all(|matcher| matcher.accepts(task));
     (is_for_task && !missing.is_empty()).then_some(missing)
 }
 

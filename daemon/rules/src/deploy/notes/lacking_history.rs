@@ -46,5 +46,5 @@ async fn predict_wait(
     let since = tasks.runner.reader().beginning(spec, history, deadline).await;
     task.lack_history_before(since, now);
     // If InfluxDB did not count the points in time, the history may be there after all.
-    task.cannot_alert_until(now).filter(|_| Instant::now() < deadline)
+    if Instant::now() < deadline { task.cannot_alert_until(now) } else { None }
 }

@@ -62,7 +62,7 @@ impl RunningCommand {
             Ok(done) => *done != Done::Unchanged,
             Err(error) => matches!(error, CommandError::Unsaved(_)),
         };
-        if let Some((verb, object)) = self.unconfirmed.filter(|_| has_changed) {
+        if has_changed && let Some((verb, object)) = self.unconfirmed {
             self.actor.record(verb, &object, None);
         }
         let _ = self.answer.send(result);

@@ -31,7 +31,7 @@ const MAX_EXCESS: usize = 3;
 /// the others.
 const LAST_LENGTH: Duration = Duration::from_secs(120);
 /// A task that takes longer over a slice is left behind, because it holds up the others.
-const PATIENCE: std::time::Duration = std::time::Duration::from_secs(30);
+const SLICE_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(30);
 /// After a reboot, InfluxDB may start later than this member. So the first query is retried for
 /// this long.
 const BOOT_TIME: std::time::Duration = std::time::Duration::from_secs(10);
@@ -128,7 +128,9 @@ impl<'a> Round<'a> {
                 Some(why) => Err(why.clone()),
                 None => self.read_database(&dbrp, times, limit).await,
             };
-            if let Some(why) = points.as_ref().err().filter(|_| began.elapsed() >= QUICK_LIMIT) {
+            if let Err(why) = &points
+                && began.elapsed() >= QUICK_LIMIT
+            {
                 self.hanging.insert(sources, why.clone());
             }
             found.insert(dbrp, points);
@@ -200,7 +202,7 @@ impl Request {
         failure: Option<&String>,
         end: Time,
     ) -> bool {
-        let send = async |slice| self.slices.send_timeout(slice, PATIENCE).await.is_ok();
+        let send = async |slice| self.slices.send_timeout(slice, SLICE_TIMEOUT).await.is_ok();
         if let Some(why) = failure {
             send(Slice::Failed(why.clone())).await;
             return false;
@@ -218,9 +220,12 @@ impl Request {
 }
 
 /// The first query of a read: see [`BOOT_TIME`].
-async fn integer_fields(of: &Measurements, client: &Client) -> Result<IntegerFields, String> {
+async fn integer_fields(
+    measurements: &Measurements,
+    client: &Client,
+) -> Result<IntegerFields, String> {
     loop {
-        let found = of.integer_fields(client).await;
+        let found = measurements.integer_fields(client).await;
         if found.is_ok() || clock::elapsed() >= BOOT_TIME {
             return found;
         }

@@ -69,7 +69,7 @@ impl Newest {
         let LateRun { first, last, age } = self.late?;
         let has_stopped = now > last.plus(age).plus(READ_OVERLAP);
         let lags = last.since(first) >= MIN_LATE_RUN && !has_stopped;
-        self.time.filter(|_| lags).map(|time| now.since(time))
+        if lags { self.time.map(|time| now.since(time)) } else { None }
     }
 
     /// `all_ahead` is [`Table::ahead`].
@@ -93,15 +93,15 @@ impl NewestPoints {
     pub(super) fn note(&self, dbrp: &Dbrp, measurements: &[Measurement], now: Time) {
         let table = &mut *self.0.lock();
         let (database, policy) = dbrp;
-        let mut of_dbrp = table.by_name.get_mut(dbrp);
+        let mut by_measurement = table.by_name.get_mut(dbrp);
         for Measurement { name, newest, ahead, .. } in measurements {
-            let is_known = of_dbrp.as_ref().is_some_and(|known| known.contains_key(name));
+            let is_known = by_measurement.as_ref().is_some_and(|known| known.contains_key(name));
             if !is_known && table.quota.admit([database, policy, name]) {
                 let known = table.by_name.entry(dbrp.clone()).or_default();
                 known.insert(name.clone(), Newest::default());
-                of_dbrp = Some(known);
+                by_measurement = Some(known);
             }
-            if let Some(known) = of_dbrp.as_mut().and_then(|known| known.get_mut(name)) {
+            if let Some(known) = by_measurement.as_mut().and_then(|known| known.get_mut(name)) {
                 known.note_age(*newest, now);
                 known.advance(*newest, ahead, &mut table.ahead);
                 known.has_come = true;
@@ -112,8 +112,8 @@ impl NewestPoints {
     /// Notes the newest point of a measurement that a poll has found.
     pub(super) fn note_polled(&self, dbrp: &Dbrp, measurement: &Str, time: Time, now: Time) {
         let table = &mut *self.0.lock();
-        let of_dbrp = table.by_name.entry(dbrp.clone()).or_default();
-        let known = of_dbrp.entry(measurement.clone()).or_default();
+        let by_measurement = table.by_name.entry(dbrp.clone()).or_default();
+        let known = by_measurement.entry(measurement.clone()).or_default();
         known.note_age(Some(time), now);
         known.advance(Some(time), &[], &mut table.ahead);
     }
@@ -137,8 +137,8 @@ impl NewestPoints {
     /// there is always room for it.
     pub(crate) fn advance(&self, dbrp: &Dbrp, measurement: Option<&Str>, time: Time) {
         let table = &mut *self.0.lock();
-        let of_dbrp = table.by_name.entry(dbrp.clone()).or_default();
-        let known = of_dbrp.entry(measurement.cloned().unwrap_or_default()).or_default();
+        let by_measurement = table.by_name.entry(dbrp.clone()).or_default();
+        let known = by_measurement.entry(measurement.cloned().unwrap_or_default()).or_default();
         known.advance(Some(time), &[], &mut table.ahead);
     }
 

@@ -93,6 +93,9 @@ impl SubscriptionSyncs {
     }
 
     /// Validates `configs` and plans the change, without applying it.
+    ///
+    /// # Errors
+    /// Those of [`Clients::open`].
     pub fn prepare(&self, configs: &[InfluxDb]) -> Result<Change, anyhow::Error> {
         let clients = Clients::open(configs)?;
         let running = &self.tasks().running;

@@ -74,6 +74,10 @@ struct Slots {
 
 impl CrashGuard {
     /// Loads the deliveries that a crash interrupted. `began` is the start time of the member.
+    ///
+    /// # Errors
+    /// If the file cannot be opened or read, or the thread cannot start. A full disk is no error,
+    /// once the file exists.
     pub fn open(directory: &Path, began: Instant) -> Result<Self, FileError> {
         let mut options = OpenOptions::new();
         options.read(true).write(true).create(true).truncate(false).mode(0o600);
@@ -93,8 +97,8 @@ impl CrashGuard {
         let slots = Arc::new(Mutex::new(Slots { all, ..Slots::default() }));
         let (wake, wakes) = sync_channel(1);
         let (done, written) = watch::channel(0);
-        let of_thread = slots.clone();
-        let write = move || write_changes(&file, &of_thread, &wakes, &done);
+        let writer_slots = slots.clone();
+        let write = move || write_changes(&file, &writer_slots, &wakes, &done);
         thread::Builder::new().name(FILE.to_owned()).spawn(write).map_err(failed)?;
         Ok(Self {
             began,

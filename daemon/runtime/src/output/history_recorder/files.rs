@@ -93,7 +93,7 @@ impl Files {
         for HistoryFile { began, path } in found.into_iter().rev() {
             let is_expired = now.since(ended).to_std() > self.time;
             let rest = room.checked_sub(path.metadata()?.len());
-            room = rest.filter(|_| !is_expired).unwrap_or(0);
+            room = if is_expired { 0 } else { rest.unwrap_or(0) };
             if is_expired || rest.is_none() {
                 std::fs::remove_file(path)?;
             }

@@ -111,7 +111,7 @@ fn a_pod_finds_its_service_account() {
         ("t0k", &["https://[fd00::1]:443".to_owned()][..])
     );
     assert_eq!(access.trust, Trust::Only(b"PEM".to_vec()));
-    let error = |of: Result<Access, String>| of.err().expect("refused");
+    let error = |result: Result<Access, String>| result.err().expect("refused");
     assert!(
         error(Access::from_pod(account.path(), [None, None]))
             .contains("not running in a Kubernetes pod")

@@ -14,7 +14,7 @@ use super::{Job, Loop, Worker, release};
 pub struct CrashedTask {
     pub id: Str,
     pub key: TaskKey,
-    /// See [`super::RunningTask::start`].
+    /// See `RunningTask::start`.
     pub start: u64,
     pub worker: Worker,
     pub panic: Panic,

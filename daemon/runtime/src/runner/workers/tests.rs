@@ -123,7 +123,7 @@ async fn a_slow_task_holds_up_no_other_while_it_is_awaited_saved_and_stopped() {
     let (slow, queue, start) =
         running(1, "slow", "stream|from()|window().periodCount(50000).everyCount(1)|median('v')");
     worker.give(Job::Start(Box::new(start)));
-    let (cheap, of_cheap, start) = running(2, "cheap", "stream|from()|httpOut('o')");
+    let (cheap, cheap_queue, start) = running(2, "cheap", "stream|from()|httpOut('o')");
     worker.give(Job::Start(Box::new(start)));
     // These take minutes.
     worker.jobs.take(slow, points(100_000, 1, &queue));
@@ -131,7 +131,7 @@ async fn a_slow_task_holds_up_no_other_while_it_is_awaited_saved_and_stopped() {
         let snapshot = worker.look(slow, |running| running.replica.snapshot(clock::now()));
         assert!(snapshot.await.flatten().is_some());
         for _ in 0..100 {
-            worker.jobs.take(cheap, points(1, 1, &of_cheap));
+            worker.jobs.take(cheap, points(1, 1, &cheap_queue));
         }
         assert_eq!(collected(&worker, cheap, 1).await, 100);
         let (done, stopped) = oneshot::channel();
@@ -151,16 +151,16 @@ async fn a_task_with_too_many_queued_events_keeps_its_points_and_others_go_on() 
     let alerts = "stream|from()|alert().crit(lambda: TRUE).topic('t')";
     let (alerting, queue, start) = running(1, "alerting", alerts);
     worker.give(Job::Start(Box::new(start)));
-    let (other, of_other, start) = running(2, "other", "stream|from()|httpOut('o')");
+    let (other, other_queue, start) = running(2, "other", "stream|from()|httpOut('o')");
     worker.give(Job::Start(Box::new(start)));
     let bytes = 1000;
-    for (key, queue) in [(alerting, &queue), (other, &of_other)] {
+    for (key, queue) in [(alerting, &queue), (other, &other_queue)] {
         worker.jobs.take(key, points(5000, bytes, queue));
     }
     assert_eq!(collected(&worker, other, 1).await, 5000);
     assert_eq!(collected(&worker, alerting, 1).await, MAX_SLICE);
     assert_eq!(around.raised.load(Ordering::Relaxed), MAX_SLICE);
-    assert_eq!((queue.waiting(), of_other.waiting()), (bytes, 0));
+    assert_eq!((queue.waiting(), other_queue.waiting()), (bytes, 0));
     worker.give(Job::End);
 }
 

@@ -104,8 +104,9 @@ async fn render(
             task["executing"] = members.as_ref().is_some_and(|members| !members.is_empty()).into();
         }
         // Clients of the original take any `error` for a failure.
-        if let Some(problem) =
-            tasks.problem(id).filter(|_| task["error"] == "" && task["status"] == "enabled")
+        if let Some(problem) = tasks.problem(id)
+            && task["error"] == ""
+            && task["status"] == "enabled"
         {
             task["problem"] = problem.into();
         }

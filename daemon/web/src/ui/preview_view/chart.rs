@@ -70,7 +70,7 @@ pub(super) fn chart(
     }
 }
 
-/// One rectangle for each run of slots in which an alert is on.
+/// One rectangle for each run of slots in which an alert is firing.
 pub(in crate::ui) fn bands(levels: &[Level]) -> Markup {
     let percent = |slots: usize| format!("{:.2}%", 100.0 * slots as f64 / SLOTS as f64);
     let slots: Vec<_> = levels.iter().copied().enumerate().collect();

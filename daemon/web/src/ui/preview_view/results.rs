@@ -95,8 +95,8 @@ fn totals(versions: &[Version<'_>]) -> Markup {
     let fired = change(versions, |version| {
         number(version.timeline.tracks.values().map(|track| track.fired).sum())
     });
-    let time_on = change(versions, |version| {
-        let times = version.timeline.tracks.values().map(|track| track.time_on.0);
+    let time_firing = change(versions, |version| {
+        let times = version.timeline.tracks.values().map(|track| track.time_firing.0);
         let total = Duration(times.fold(0, i64::saturating_add));
         // Whole days would hide a difference.
         if total < DAY { period(total) } else { number(total.to_std().as_secs() / 3600) + " h" }
@@ -104,7 +104,7 @@ fn totals(versions: &[Version<'_>]) -> Markup {
     let sent = change(versions, |version| number(version.tally.messages.values().sum()));
     html! {
         dl #totals {
-            @for (label, value) in [("Times fired", fired), ("Messages", sent), ("Time firing", time_on)] {
+            @for (label, value) in [("Times fired", fired), ("Messages", sent), ("Time firing", time_firing)] {
                 div .card { dt { (label) } dd { (value) } }
             }
         }

@@ -129,12 +129,14 @@ fn leaves(schema: &Value, path: &str, all: &mut BTreeSet<String>) {
     const KUBERNETES: [&str; 6] =
         ["taskSelector", "namespaceSelector", "env", "envFrom", "networkPolicy.peers", "resources"];
     let schema = if schema["items"].is_object() { &schema["items"] } else { schema };
-    let fields = schema["properties"].as_object();
-    match fields.filter(|_| !KUBERNETES.contains(&path)) {
-        None => drop(all.insert(path.to_owned())),
-        Some(fields) => {
-            fields.iter().for_each(|(name, field)| leaves(field, &join(path, name), all));
+    if let Some(fields) = schema["properties"].as_object()
+        && !KUBERNETES.contains(&path)
+    {
+        for (name, field) in fields {
+            leaves(field, &join(path, name), all);
         }
+    } else {
+        all.insert(path.to_owned());
     }
 }
 

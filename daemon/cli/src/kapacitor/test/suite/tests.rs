@@ -5,11 +5,11 @@ use super::*;
 #[test]
 fn most_fields_of_an_alert_are_optional() {
     let read = |text: &str| serde_yaml::from_str::<Vec<Alert>>(text).expect(text).remove(0);
-    let at = |secs| When { at: Some(Duration::from_secs(secs)), range: None };
+    let at = |secs| Due::At(When { at: Some(Duration::from_secs(secs)), range: None });
     let alert = Alert {
         level: Level::Critical,
         id: Some("disk / of a".to_owned()),
-        when: at(300),
+        due: at(300),
         message: None,
         details: None,
         to: None,
@@ -18,7 +18,10 @@ fn most_fields_of_an_alert_are_optional() {
     let text = "- alert: CRITICAL disk / of a at 5m\n  message: 'it: x'\n  to: slack:#ops";
     let to = Some(vec!["slack:#ops".to_owned()]);
     assert_eq!(read(text), Alert { message: Some("it: x".to_owned()), to, ..alert.clone() });
-    assert_eq!(read("- OK at 0"), Alert { level: Level::Ok, id: None, when: at(0), ..alert });
+    for text in ["- CRITICAL disk / of a by 5m", "- alert: CRITICAL disk / of a\n  by: 5m"] {
+        assert_eq!(read(text), Alert { due: Due::By(Duration::from_secs(300)), ..alert.clone() });
+    }
+    assert_eq!(read("- OK at 0"), Alert { level: Level::Ok, id: None, due: at(0), ..alert });
 }
 
 #[test]
@@ -32,6 +35,11 @@ fn errors_have_a_line_a_key_and_a_suggestion() {
             "7: tests[0].alerts[0]: unknown level \"CRITCAL\": did you mean CRITICAL?",
         ),
         ("  alerts:\n  - OK x", "7: tests[0].alerts[0]: \"OK x\" has no time"),
+        ("  alerts:\n  - OK x at 1m by 5m", "7: tests[0].alerts[0]: `by` cannot be combined with"),
+        ("  alerts:\n  - OK x by 5m at 1m", "`by` cannot be combined with"),
+        ("  alerts:\n  - {alert: OK x at 1m, by: 5m}", "`by` cannot be combined with"),
+        ("  alerts:\n  - {alert: OK x by 1m, by: 5m}", "`by` appears twice"),
+        ("  alerts:\n  - {alert: OK x, by: soon}", "invalid duration \"soon\""),
         ("  alerts:\n  - alert: OK x at 5m\n    mesage: m", "did you mean `message`?"),
         ("  - cpu v=1 for 5m", "6: tests[0].points[1]: `for 5m` needs an interval"),
         (

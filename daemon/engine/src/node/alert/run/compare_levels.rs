@@ -57,8 +57,8 @@ impl AlertNode {
         let before = self.differences.take().map(|before| before.alerts).unwrap_or_default();
         let mut alerts = BTreeMap::new();
         for topic in self.evaluator.topics() {
-            let on = levels.for_source(&self.evaluator.source, topic);
-            for (id, group, level) in self.differing(&on).into_iter().take(MAX_DIFFERENCES) {
+            let firing = levels.for_source(&self.evaluator.source, topic);
+            for (id, group, level) in self.differing(&firing).into_iter().take(MAX_DIFFERENCES) {
                 let id = Str::from(id);
                 let key = (topic.clone(), id.clone());
                 let same = before.get(&key).filter(|before| before.level == level);
@@ -75,11 +75,11 @@ impl AlertNode {
             (!alerts.is_empty()).then(|| Box::new(Differences { agreement, alerts }));
     }
 
-    /// Compares the node with its alerts that are `on` in one topic. Returns the id, the group and
+    /// Compares the node with its `firing` alerts in one topic. Returns the id, the group and
     /// the topic's level of those that may differ. Groups that the node does not know are left out.
-    fn differing<'a>(&'a self, on: &[TopicLevel<'a>]) -> Vec<(&'a str, &'a Group, Level)> {
+    fn differing<'a>(&'a self, firing: &[TopicLevel<'a>]) -> Vec<(&'a str, &'a Group, Level)> {
         let mut unmatched: FxHashMap<_, _> =
-            on.iter().map(|on| ((on.group, on.id), on.level)).collect();
+            firing.iter().map(|alert| ((alert.group, alert.id), alert.level)).collect();
         let mut differing = Vec::new();
         for (group, tracked) in self.states.iter() {
             let Some(state) = &tracked.slot else { continue };
@@ -106,11 +106,14 @@ impl AlertNode {
 
     /// Corrects a lasting difference with the data that the node has just evaluated.
     pub(super) fn correct_with(&mut self, subject: Subject<'_>, out: &mut Out<'_>) {
+        let is_current = !subject.is_late && out.sending() == Sending::All;
+        if !is_current {
+            return;
+        }
         let Some(mut differences) = self.differences.take() else { return };
         let is_fed_locally = differences.agreement == Agreement::FedLocally;
-        let is_current = !subject.is_late && out.sending() == Sending::All;
         let id = self.evaluator.id(subject.point);
-        for topic in self.evaluator.topics().filter(|_| is_current) {
+        for topic in self.evaluator.topics() {
             let key = (topic.clone(), id.clone());
             let Some(difference) = differences.alerts.get(&key) else { continue };
             if difference.count < LASTING || difference.group != *subject.point.group {
@@ -180,7 +183,9 @@ impl AlertNode {
         let tracked = self.states.get(subject.point, evaluator)?;
         let level = tracked.sent_level()?;
         let mut state = evaluator.new_state(subject.point, out.now());
-        if let Some(own) = tracked.slot.as_ref().filter(|_| level != Level::Ok) {
+        if level != Level::Ok
+            && let Some(own) = tracked.slot.as_ref()
+        {
             state.history = own.history.clone();
             state.gained = own.gained.clone();
             state.kept.clone_from(&own.kept);

@@ -131,7 +131,7 @@ impl Evaluator {
             self.update_gained_tags(state, point);
         }
         if state.inhibition.is_none() && !self.alert.inhibits.is_empty() {
-            // An edit may have added `inhibit` to an alert that is on.
+            // An edit may have added `inhibit` to a firing alert.
             self.inhibit(state, current != Level::Ok);
         }
 

@@ -39,10 +39,10 @@ impl Evaluator {
         &self,
         state: &mut AlertState,
         duration: Duration,
-        of: Subject<'_>,
+        subject: Subject<'_>,
         out: &mut Out<'_>,
     ) -> Body {
-        let (body, errors) = self.render(state, duration, of);
+        let (body, errors) = self.render(state, duration, subject);
         for error in errors {
             out.error(error);
         }
@@ -54,10 +54,10 @@ impl Evaluator {
         &self,
         state: &mut AlertState,
         duration: Duration,
-        of: Subject<'_>,
+        subject: Subject<'_>,
     ) -> (Body, Vec<String>) {
-        let (body, errors) = self.render_level(state, state.history.level(), duration, of);
-        (Body { reading: self.reading_if_recovering(state, of), ..body }, errors)
+        let (body, errors) = self.render_level(state, state.history.level(), duration, subject);
+        (Body { reading: self.reading_if_recovering(state, subject), ..body }, errors)
     }
 
     pub(super) fn render_level(
@@ -65,15 +65,15 @@ impl Evaluator {
         state: &mut AlertState,
         level: Level,
         duration: Duration,
-        of: Subject<'_>,
+        subject: Subject<'_>,
     ) -> (Body, Vec<String>) {
-        let PointView { name, tags, fields, time, .. } = of.point;
+        let PointView { name, tags, fields, time, .. } = subject.point;
         let group = state.texts.group.clone();
 
         // The order matters: the message can use the id, and the details and annotations can use
         // both.
         let mut errors = Vec::new();
-        let mut data = self.template_data(of.point, &group);
+        let mut data = self.template_data(subject.point, &group);
         let id = self.templates.id(&data, &mut state.texts, &mut errors);
         let event = EventData { id: &id, level, duration };
         data.event = Some(event);
@@ -91,7 +91,7 @@ impl Evaluator {
             tags: tags.clone(),
             fields: fields.clone(),
             recoverable: !self.alert.no_recoveries,
-            series: of.batch.map_or(Series::Point, |batch| {
+            series: subject.batch.map_or(Series::Point, |batch| {
                 Series::Rows(Arc::new([SeriesRow::from_batch(batch)]))
             }),
             annotations,

@@ -33,7 +33,7 @@ impl AlertNode {
     /// The wall-clock time at which to call [`Self::expire`].
     pub(super) fn next_expiry(&self) -> Option<Time> {
         let expiry = self.expiry.as_ref()?;
-        let limit = self.evaluator.alert.expire.filter(|_| self.watched_dbrps.is_some());
+        let limit = if self.watched_dbrps.is_some() { self.evaluator.alert.expire } else { None };
         expiry.due().or_else(|| expiry.next_check(limit?))
     }
 
@@ -58,15 +58,15 @@ impl AlertNode {
         let all = states.iter().filter_map(|(_, tracked)| tracked.slot.as_ref());
         let known: FxHashSet<_> = all.map(|state| &*state.texts.group).collect();
         let orphans = evaluator.topics().flat_map(|topic| {
-            let on = levels.for_source(&evaluator.source, topic).into_iter();
-            on.filter(|on| !known.contains(on.group)).map(move |on| (topic, on))
+            let firing = levels.for_source(&evaluator.source, topic).into_iter();
+            firing.filter(|alert| !known.contains(alert.group)).map(move |alert| (topic, alert))
         });
-        for (topic, on) in orphans.collect::<Vec<_>>() {
-            let Some(state) = out.topic_state(topic, on.id) else { continue };
+        for (topic, alert) in orphans.collect::<Vec<_>>() {
+            let Some(state) = out.topic_state(topic, alert.id) else { continue };
             let name = &state.origin.name;
             let tags = &state.origin.tags;
             let group = &Group::new(example.dimensions(), name, tags);
-            if state.level != Level::Ok && group.id() == on.group {
+            if state.level != Level::Ok && group.id() == alert.group {
                 let fields = &Fields::empty();
                 let point = PointView { name, group, tags, fields, time: state.time };
                 if let Some(orphan) = states.slot_mut(point, evaluator, out) {

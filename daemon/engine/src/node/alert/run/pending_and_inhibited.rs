@@ -12,7 +12,7 @@ use crate::task::{ActiveAlert, GroupState};
 /// An alert whose condition holds, and whose node has raised no event for that yet.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HeldAlert {
-    /// The alert as if it were on. It has no message.
+    /// The alert as if it were firing. It has no message.
     pub alert: CurrentAlert,
     pub hold: Hold,
 }
@@ -29,9 +29,12 @@ impl Evaluator {
     pub(super) fn inhibited_alert(&self, state: &AlertState) -> Option<HeldAlert> {
         let AlertState { history, last, .. } = state;
         let is_unpublished = history.level() != Level::Ok && history.published() == Level::Ok;
-        let id = state.values.id().filter(|_| is_unpublished && self.is_inhibited(state))?;
+        let id = state.values.id()?;
+        if !is_unpublished || !self.is_inhibited(state) {
+            return None;
+        }
         let since = last.time.minus(history.duration(last.time));
-        let alert = self.as_if_on(state, id, history.level(), since);
+        let alert = self.as_if_firing(state, id, history.level(), since);
         Some(HeldAlert { alert, hold: Hold::Inhibited })
     }
 
@@ -43,7 +46,7 @@ impl Evaluator {
         }
         let (since, level) = pending.next()?;
         let hold = Hold::Pending(since.plus(self.alert.delay?));
-        Some(HeldAlert { alert: self.as_if_on(state, &pending.id, level, since), hold })
+        Some(HeldAlert { alert: self.as_if_firing(state, &pending.id, level, since), hold })
     }
 
     /// The id of the alert, if it is pending and its data has stopped.
@@ -71,7 +74,7 @@ impl Evaluator {
         let id = id.cloned().unwrap_or_else(|| self.id(point));
         let since = last.time.minus(history.duration(last.time));
         GroupState::Active(Box::new(ActiveAlert {
-            alert: self.as_if_on(state, &id, history.level(), since),
+            alert: self.as_if_firing(state, &id, history.level(), since),
             name: last.name.clone(),
             pending: pending.as_ref().and_then(|pending| pending.next()),
             kept_until: kept.as_ref().and_then(|kept| self.keeping.as_ref()?.due(kept)),
@@ -82,7 +85,7 @@ impl Evaluator {
         }))
     }
 
-    pub(super) fn as_if_on(
+    pub(super) fn as_if_firing(
         &self,
         state: &AlertState,
         id: &Str,

@@ -62,7 +62,10 @@ impl Evaluator {
         out: &Out<'_>,
     ) -> Option<Group> {
         let may_have_one = self.rules.state_changes_only && self.positions.is_some();
-        let topic = self.topics().next().filter(|_| may_have_one)?;
+        if !may_have_one {
+            return None;
+        }
+        let topic = self.topics().next()?;
         let origin = out.topic_state(topic, &self.id(point))?.origin;
         let is_other = origin.source == self.source && *origin.group != point.group.id();
         is_other.then(|| Group::new(point.group.dimensions(), &origin.name, &origin.tags))

@@ -13,7 +13,7 @@ impl AlertNode {
         group: &Group,
         matches: &mut dyn FnMut(&CurrentAlert) -> bool,
     ) -> Option<CurrentAlert> {
-        if self.states.is_on_or_pending(group) {
+        if self.states.is_firing_or_pending(group) {
             return None;
         }
         let evaluator = &self.evaluator;
@@ -24,7 +24,7 @@ impl AlertNode {
         let describe = |point: PointView<'_>, topic| {
             let mut state = evaluator.new_state(point, point.time);
             state.gained = gained.clone();
-            let alert = evaluator.as_if_on(&state, &evaluator.id(point), Level::Ok, point.time);
+            let alert = evaluator.as_if_firing(&state, &evaluator.id(point), Level::Ok, point.time);
             CurrentAlert { topic, ..alert }
         };
 

@@ -229,7 +229,8 @@ async fn accepted_recipients_get_the_mail_and_the_others_are_reported() {
         let was_sent = heard.iter().any(|said| said == ".");
         let taken = heard.iter().filter_map(|said| said.strip_prefix("RCPT TO:<"));
         let taken = taken.filter(|to| !to.starts_with("gone") && !to.starts_with("away"));
-        let taken: Vec<_> = taken.filter(|_| was_sent).map(|to| to.trim_end_matches('>')).collect();
+        let taken: Vec<_> =
+            if was_sent { taken.map(|to| to.trim_end_matches('>')).collect() } else { Vec::new() };
         assert_eq!(taken, expect, "{to:?}");
         match (failure, outcome) {
             (None, outcome) => assert_eq!(outcome, Outcome::Delivered),

@@ -1,4 +1,4 @@
-//! Notes about the alerts that are on when their task is edited or disabled.
+//! Notes about the alerts that are firing when their task is edited or disabled.
 
 use std::collections::BTreeSet;
 
@@ -14,7 +14,10 @@ const MAX_NAMED: usize = 10;
 /// Names the alerts that a `new` definition ends, or may leave without points. Call it before that
 /// definition is stored.
 pub(crate) async fn note_for_edit(tasks: &Tasks, new: &TaskDefinition) -> Option<String> {
-    let (old, _) = tasks.task(&new.id).filter(|_| new.status == TaskStatus::Enabled)?;
+    if new.status != TaskStatus::Enabled {
+        return None;
+    }
+    let (old, _) = tasks.task(&new.id)?;
     let alerts = tasks.alerts_of(&new.id).await;
     if alerts.is_empty() {
         return None;
@@ -30,23 +33,23 @@ pub(crate) async fn note_for_edit(tasks: &Tasks, new: &TaskDefinition) -> Option
         .map(|alerts| format!("this change ends {alerts}, which the task can no longer raise"));
     let staying = name_alerts(&staying).map(|alerts| {
         format!(
-            "the task now selects other points, and {alerts} will stay on until one of them \
+            "the task now selects other points, and {alerts} will keep firing until one of them \
              arrives: if none will, run `kapacitor delete alerts ID`"
         )
     });
     ending.into_iter().chain(staying).reduce(|first, second| format!("{first}; {second}"))
 }
 
-/// The note for a disabled task that has alerts on.
+/// The note for a disabled task that has firing alerts.
 pub(crate) async fn note_for_disabled(tasks: &Tasks, id: &str) -> Option<String> {
     let alerts = tasks.alerts_of(id).await;
     let count = match alerts.iter().map(CurrentAlert::key).collect::<BTreeSet<_>>().len() {
         0 => return None,
-        1 => "1 alert stays".to_owned(),
-        count => format!("{count} alerts stay"),
+        1 => "1 alert keeps".to_owned(),
+        count => format!("{count} alerts keep"),
     };
     Some(format!(
-        "{count} on while the task is disabled: to send recoveries, delete the task or run \
+        "{count} firing while the task is disabled: to send recoveries, delete the task or run \
          `kapacitor delete alerts ID`"
     ))
 }

@@ -1,0 +1,197 @@
+//! The JSON Schema of test files. See `schemas.rs` for how it follows the parser.
+
+use alert::Level;
+use serde_json::{Value as Json, json};
+
+use super::suite::{Alert, File, PlannedSilence, Suite, Test};
+use crate::schemas::{
+    Key, any_case, compare, duration, field_names, list, map, object, or_null, string,
+    string_or_list, vars,
+};
+
+#[test]
+fn generated_schema_of_test_files_is_fresh() {
+    compare("test.json", "Kapacitor rule tests", suite());
+}
+
+fn suite() -> Json {
+    let mut tests = list(test());
+    tests["minItems"] = json!(1);
+
+    let keys = vec![
+        Key::nullable(
+            "script",
+            scalar(),
+            "The path of a TICKscript, a task file or a file of Kubernetes resources, relative to \
+             this file.",
+        ),
+        Key::nullable(
+            "task",
+            scalar(),
+            "In place of `script`: the path of a task file, or the ID of a task on the member. \
+             Beside `script`: the ID that the task gets, or which of its resources to test.",
+        ),
+        Key::new(
+            "dbrp",
+            string(),
+            "The database and retention policy, such as `telegraf.autogen`, if the script \
+             declares none.",
+        ),
+        Key::nullable(
+            "vars",
+            vars(),
+            "Values for the vars of the script, such as `{crit: 95, window: 5m}`. A lambda is a \
+             string.",
+        ),
+        Key::nullable("sideload", sideload(), "The files that `sideload` reads, by path."),
+        Key::nullable(
+            "handlers",
+            list(scalar()),
+            "Files that define topic handlers, or folders of them, such as `[../handlers]`.",
+        ),
+        Key::new(
+            "start",
+            string(),
+            "The time at which each test begins. The default is Monday, 2024-01-01T00:00:00Z.",
+        ),
+        Key::new("tests", tests, "The tests."),
+    ];
+    let mut schema = object(&field_names::<Suite>(), keys);
+    schema["required"] = json!(["tests"]);
+    schema["anyOf"] = json!([{"required": ["script"]}, {"required": ["task"]}]);
+    schema
+}
+
+fn test() -> Json {
+    let keys = vec![
+        Key::new("name", scalar(), "A description of the test."),
+        Key::nullable("vars", vars(), "Values that override the vars of the file."),
+        Key::nullable("sideload", sideload(), "More files that `sideload` reads, by path."),
+        Key::new(
+            "points",
+            list_or_named_lists(source()),
+            "The input points, such as `cpu,host=a usage_idle=5 every 10s for 5m`. For several \
+             databases, group them by `db.rp`.",
+        ),
+        Key::new(
+            "answers",
+            list_or_named_lists(source()),
+            "The rows that the queries of a batch task get. If two queries read the same \
+             measurement, group the rows by a part of each query.",
+        ),
+        Key::new(
+            "until",
+            duration(),
+            "The length of the test, such as 1h, if it should run past its last point or alert.",
+        ),
+        Key::nullable(
+            "acknowledge",
+            list(string()),
+            "Alerts that someone acknowledges, such as `[cpu of a at 5m]`.",
+        ),
+        Key::nullable("silences", list(silence()), "Silences that exist during the test."),
+        Key::nullable(
+            "alerts",
+            list(alert()),
+            "All expected alerts, in any order, such as `CRITICAL cpu of a at 5m`. Any other \
+             alert fails the test.",
+        ),
+        Key::nullable(
+            "written",
+            list_or_named_lists(string()),
+            "The points that the script must write, such as `cpu_mean,host=a mean=5 at 5m`. `[]` \
+             means that it must write none.",
+        ),
+        Key::nullable(
+            "httpOut",
+            map(or_null(list(string()))),
+            "The expected points of `httpOut` nodes, by name.",
+        ),
+    ];
+    let mut schema = object(&field_names::<Test>(), keys);
+    schema["required"] = json!(["name"]);
+    schema
+}
+
+/// A point, or a file of points.
+fn source() -> Json {
+    let keys = vec![
+        Key::new("file", scalar(), "A line protocol file (*.lp) or a stream recording (*.srpl)."),
+        Key::new("at", duration(), "The time of its first point. The default is the start."),
+    ];
+    let mut schema = object(&field_names::<File>(), keys);
+    schema["type"] = json!(["string", "object"]);
+    schema["required"] = json!(["file"]);
+    schema
+}
+
+/// A sentence, or a map that contains one.
+fn alert() -> Json {
+    let levels = Level::ALL.map(Level::name).join("|");
+    let starts_with_level = json!(format!(r"^\s*({levels})(\s|$)"));
+    let keys = vec![
+        Key::new(
+            "alert",
+            json!({"type": "string", "pattern": starts_with_level}),
+            "The level, the ID and the time, such as `CRITICAL cpu of a at 5m`. The ID is \
+             optional. `by 5m` means at or before that time.",
+        ),
+        Key::new(
+            "by",
+            duration(),
+            "Expect the alert at or before this time, such as 5m. `alert` then has no time.",
+        ),
+        Key::nullable("message", scalar(), "The expected message."),
+        Key::nullable("details", scalar(), "The expected details."),
+        Key::nullable(
+            "to",
+            string_or_list(),
+            "All handlers that receive the alert, by name (`slack`), or by name and address \
+             (`slack:#ops`).",
+        ),
+    ];
+    let mut schema = object(&field_names::<Alert>(), keys);
+    schema["type"] = json!(["string", "object"]);
+    schema["pattern"] = starts_with_level;
+    schema["required"] = json!(["alert"]);
+    schema
+}
+
+fn silence() -> Json {
+    let levels = Level::ALL.map(Level::name);
+    let any_level = format!("^({})$", levels.map(any_case).join("|"));
+    let level = json!({"type": "string", "pattern": any_level, "examples": levels});
+
+    let keys = vec![
+        Key::nullable("match", list(string()), "Matchers, such as `[host=a, team!=db]`."),
+        Key::nullable("topic", scalar(), "A pattern for the topic."),
+        Key::nullable("task", scalar(), "A pattern for the ID of the task."),
+        Key::nullable("alert", scalar(), "A pattern for the ID of the alert."),
+        Key::nullable("tags", map(scalar()), "Patterns for the values of tags, by name."),
+        Key::nullable("level", level, "Silence only the alerts of this level."),
+        Key::new("from", duration(), "When the silence begins. The default is the start."),
+        Key::new("for", duration(), "The length of the silence, such as 2h."),
+        Key::nullable(
+            "during",
+            list(string()),
+            "Periods in which the silence applies, such as `['22:00-06:00 UTC']`.",
+        ),
+    ];
+    let mut schema = object(&field_names::<PlannedSilence>(), keys);
+    schema["required"] = json!(["for"]);
+    schema
+}
+
+fn sideload() -> Json {
+    map(or_null(map(scalar())))
+}
+
+fn list_or_named_lists(item: Json) -> Json {
+    let named_list = or_null(list(item.clone()));
+    json!({"type": ["array", "object"], "items": item, "additionalProperties": named_list})
+}
+
+/// Where the parser expects a string, it also takes a number or a boolean, as in `name: 404`.
+fn scalar() -> Json {
+    json!({"type": ["string", "number", "boolean"]})
+}

@@ -1,0 +1,54 @@
+//! The schema of the files that `client::folder::parse_task` reads.
+
+use client::definition::{TASK_KEYS, TaskKind, TaskStatus};
+use serde_json::{Value as Json, json};
+
+use super::{Key, compare, definition, list, string, variant_names, vars};
+
+#[test]
+fn generated_schema_of_task_files_is_fresh() {
+    compare("task.json", "Kapacitor task", task());
+}
+
+fn task() -> Json {
+    let statuses = json!({"type": "string", "enum": variant_names::<TaskStatus>()});
+    let kinds = json!({"type": "string", "enum": variant_names::<TaskKind>()});
+    let keys = vec![
+        Key::nullable("id", string(), "The ID of the task. The default is the name of the file."),
+        Key::nullable(
+            "template-id",
+            string(),
+            "The template that provides the script, such as `busy` for templates/busy.tick.",
+        ),
+        Key::nullable("script", string(), "The text of a TICKscript, in place of `template-id`."),
+        Key::nullable(
+            "dbrps",
+            list(dbrp()),
+            "The databases and retention policies that the task reads, such as \
+             `[telegraf.autogen]`.",
+        ),
+        Key::nullable(
+            "vars",
+            vars(),
+            "Values for the vars of the script, such as `{crit: 95, hold: 30m}`. A lambda is a \
+             string.",
+        ),
+        Key::nullable("status", statuses, "Whether the task runs. The default is `enabled`."),
+        Key::nullable("type", kinds, "Ignored, because the script determines the type."),
+    ];
+    definition(TASK_KEYS, keys)
+}
+
+/// `telegraf.autogen`, or `{db: telegraf, rp: autogen}`.
+fn dbrp() -> Json {
+    json!({
+        "type": ["string", "object"],
+        "pattern": "\\.",
+        "examples": ["telegraf.autogen"],
+        "required": ["db"],
+        "properties": {
+            "db": {"type": "string", "description": "The database."},
+            "rp": {"type": "string", "description": "The retention policy."},
+        },
+    })
+}
