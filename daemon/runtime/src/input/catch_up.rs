@@ -5,6 +5,7 @@
 
 mod budget;
 pub mod crash_guard;
+mod cutoff;
 pub mod gap_probe;
 mod round;
 

@@ -6,7 +6,7 @@ use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::{SocketAddr, TcpListener, TcpStream};
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
-use e2e::{Influxd, Member, http};
+use e2e::{Influx, Influxd, Member, http};
 
 use super::version_3;
 
@@ -31,6 +31,14 @@ pub(super) struct NewerInfluxdb {
 
 impl NewerInfluxdb {
     pub(super) fn start(version: Version) -> Self {
+        Self::with_observer(version, |_, _| ())
+    }
+
+    /// `observe` gets the store and the body of each response, just before that is sent.
+    pub(super) fn with_observer(
+        version: Version,
+        observe: impl Fn(Influx, &str) + Clone + Send + 'static,
+    ) -> Self {
         let store = Influxd::start();
         store.query("CREATE DATABASE telegraf");
         let listener = TcpListener::bind("127.0.0.1:0").expect("a free port");
@@ -38,7 +46,8 @@ impl NewerInfluxdb {
         let store_address = store.http();
         std::thread::spawn(move || {
             for stream in listener.incoming().map_while(Result::ok) {
-                std::thread::spawn(move || serve(&stream, version, store_address));
+                let observe = observe.clone();
+                std::thread::spawn(move || serve(&stream, version, store_address, observe));
             }
         });
         Self { store, address }
@@ -60,7 +69,12 @@ impl NewerInfluxdb {
 }
 
 /// Answers one request. It closes the connection instead if the store is down.
-fn serve(mut stream: &TcpStream, version: Version, store: SocketAddr) -> Option<()> {
+fn serve(
+    mut stream: &TcpStream,
+    version: Version,
+    store: SocketAddr,
+    observe: impl Fn(Influx, &str),
+) -> Option<()> {
     let mut reader = BufReader::new(stream);
     let lines = reader.by_ref().lines().map_while(Result::ok);
     let head: Vec<String> = lines.take_while(|line| !line.is_empty()).collect();
@@ -91,6 +105,7 @@ fn serve(mut stream: &TcpStream, version: Version, store: SocketAddr) -> Option<
             (answer.status, answer.text())
         }
     };
+    observe(Influx(store), &body);
 
     let number = match version {
         Version::Two => "v2.9.1",

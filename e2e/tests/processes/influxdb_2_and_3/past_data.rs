@@ -61,6 +61,35 @@ fn a_week_is_read(version: Version) {
     }
 }
 
+#[test]
+fn a_buffer_that_arrives_during_a_read_leaves_no_hole() {
+    // A host has counted up for two hours, but InfluxDB lacks the last 56 minutes. They arrive just
+    // after the member has been told of the last point before them.
+    let began = UNIX_EPOCH.elapsed().expect("after 1970").as_secs() - 7200;
+    let time = move |n: u64| format!("{}000000000", began + 10 * n);
+    let line = move |n| format!("cpu,host=a n={n}i {}\n", time(n));
+    let influxdb = NewerInfluxdb::with_observer(Version::Two, move |store, response| {
+        if response.contains(&time(383)) {
+            store.write("telegraf", &(384..720).map(line).collect::<String>());
+        }
+    });
+    influxdb.store.write("telegraf", &(0..384).map(line).collect::<String>());
+    let mut member = influxdb.member(TOKEN);
+    member.run();
+
+    let receiver = Receiver::start();
+    member.define_post_handler("pages", "pager", &receiver.url("/")).expect("defined");
+    // The window needs the history, and the level tells if that had a larger step than 1.
+    let script = format!(
+        r#"var steps = {CPU}|difference('n')
+        steps|window().period(1h)|count('difference')
+        steps|alert().info(lambda: "difference" == 1).crit(lambda: "difference" > 1)
+            .keepFor(2h){EVENT}"#
+    );
+    member.define("steps", &script);
+    assert_eq!(receiver.wait_for(1)[0].level, "INFO");
+}
+
 /// Host `a` has been hot for six days. Host `b` stopped five days ago.
 fn fill(influxdb: &NewerInfluxdb) {
     let now = UNIX_EPOCH.elapsed().expect("after 1970").as_secs();

@@ -16,6 +16,7 @@ use replica::{Dbrp, Slice};
 use tokio::task::block_in_place;
 use tokio::time::{Instant, sleep};
 
+use super::cutoff::Cutoff;
 use super::{Reader, Request};
 
 /// The length of the first slice, and the bounds of the others.
@@ -26,10 +27,6 @@ const MAX_LENGTH: Duration = Duration::from_secs(6 * 3600);
 const MAX_EARLY: Duration = Duration::from_secs(900);
 /// A slice with this many times the points that it should have is read again in a shorter form.
 const MAX_EXCESS: usize = 3;
-/// The end of a read is one slice of at least this length, unless that has too many points. If late
-/// points were written between two queries, the task would get only the newer ones, and then skip
-/// the others.
-const LAST_LENGTH: Duration = Duration::from_secs(120);
 /// A task that takes longer over a slice is left behind, because it holds up the others.
 const SLICE_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(30);
 /// After a reboot, InfluxDB may start later than this member. So the first query is retried for
@@ -48,8 +45,11 @@ pub(super) struct Round<'a> {
     active: BTreeMap<TaskKey, Request>,
     /// Selects the points of the active requests.
     index: Index,
-    /// The integer fields of the measurements, for each InfluxDB that has them, by its index.
-    integers: BTreeMap<(Measurements, usize), IntegerFields>,
+    /// The part of the round that a [`Cutoff`] covers, up to its end. Only long histories have
+    /// older points.
+    recent: Range<Time>,
+    /// What is asked before the first slice of some measurements, by the index of their InfluxDB.
+    known: BTreeMap<(Measurements, usize), (IntegerFields, Cutoff)>,
 }
 
 /// The points of a slice by database, or the reason why they could not be read.
@@ -62,6 +62,12 @@ impl<'a> Round<'a> {
         hanging: &'a mut Hanging,
     ) -> Self {
         requests.retain(|request| !request.slices.is_closed());
+        let starts = requests.iter().map(|request| request.read.from.max(request.usual_from));
+        // After the clock was set back, a read can end before it begins.
+        let ends = requests.iter().map(|request| request.read.until.max(request.read.from));
+        let end = ends.max().unwrap_or_default().plus(Duration(1));
+        let recent = starts.min().unwrap_or_default()..end;
+
         let mut later: Vec<_> = (0..).map(TaskKey).zip(requests).collect();
         later.sort_by_key(|(_, request)| std::cmp::Reverse(request.read.from));
         Self {
@@ -70,15 +76,14 @@ impl<'a> Round<'a> {
             later,
             active: BTreeMap::new(),
             index: Index::default(),
-            integers: BTreeMap::new(),
+            recent,
+            known: BTreeMap::new(),
         }
     }
 
     pub(super) async fn run(mut self) {
         let mut start = Time(i64::MIN);
         let mut length = FIRST_LENGTH;
-        let mut end =
-            self.later.iter().map(|(_, request)| request.read.until.plus(Duration(1))).max();
         let now = clock::now();
         let target = self.reader.slice_points;
         let mut attempt = None;
@@ -90,15 +95,14 @@ impl<'a> Round<'a> {
             // End the slice where a request begins that is too late to join it.
             let waits = self.later.iter().map(|(_, request)| request.read.from.since(start));
             length = waits.filter(|wait| *wait > MAX_EARLY).fold(length, Duration::min);
-            // Near the end, the slice takes all that is left: see `LAST_LENGTH`.
-            let last = end.filter(|end| now.min(*end).minus(LAST_LENGTH) < start.plus(length));
-            let times = start..last.unwrap_or(start.plus(length));
+            let times = start..start.plus(length).min(self.recent.end);
             while let Some((key, request)) =
                 self.later.pop_if(|(_, request)| request.read.from < times.end)
             {
                 self.index.insert(key, &request.dbrps, &request.wanted);
                 self.active.insert(key, request);
             }
+
             let limit =
                 if times.end.since(start) > MIN_LENGTH { MAX_EXCESS * target } else { usize::MAX };
             let found = self.read(&times, limit).await;
@@ -109,10 +113,8 @@ impl<'a> Round<'a> {
             if count <= limit {
                 self.distribute(found, times.end).await;
                 start = times.end;
-            } else if last.is_some() && length <= LAST_LENGTH {
-                // The rest has too many points for one slice, so read it like any other time.
-                end = None;
             }
+
             // Aim at `target` points in the next slice.
             let factor = (target as f64 / count as f64).min(8.0);
             length = Duration((length.0 as f64 * factor) as i64).clamp(MIN_LENGTH, MAX_LENGTH);
@@ -148,14 +150,31 @@ impl<'a> Round<'a> {
         for name in self.index.measurements(dbrp) {
             let measurements = Measurements { dbrp: dbrp.clone(), name };
             for (n, client) in self.reader.clients(dbrp).iter().enumerate() {
-                let integers = match self.integers.entry((measurements.clone(), n)) {
+                let (integers, cutoff) = match self.known.entry((measurements.clone(), n)) {
                     Entry::Occupied(known) => known.into_mut(),
-                    Entry::Vacant(new) => new.insert(integer_fields(&measurements, client).await?),
+                    Entry::Vacant(new) => {
+                        let integers = integer_fields(&measurements, client).await?;
+                        let most = MAX_EXCESS * self.reader.slice_points;
+                        let cutoff =
+                            Cutoff::query(&measurements, client, &integers, &self.recent, most);
+                        let cutoff = cutoff.await?;
+                        new.insert((integers, cutoff))
+                    }
                 };
-                if integers.has_measurements() {
-                    let extent = Extent { times, series: &[], only_latest: false };
-                    measurements.read(client, extent, integers, limit, &mut points).await?;
+                if !integers.has_measurements() {
+                    continue;
                 }
+
+                let extent = Extent { times, series: &[], only_latest: false };
+                let mut found = Vec::new();
+                let room = limit - points.len();
+                measurements.read(client, extent, integers, room, &mut found).await?;
+                // The read has stopped early. The caller sees that by the number of points.
+                if found.len() > room {
+                    points.append(&mut found);
+                    return Ok(points);
+                }
+                points.extend(found.into_iter().filter(|point| cutoff.includes(point)));
             }
         }
         points.sort_by_key(|point| point.time);
