@@ -255,15 +255,18 @@ fn outcome(
     is_firing: bool,
 ) -> (Option<Cause>, String) {
     let Route { handler, is_matched, waits } = route;
+    // An attempt to send is a fact, and so comes before what the handler would do now.
     if let Some((cause, mut result)) = record.and_then(attempt) {
         if let Some(silenced @ WaitReason::Silenced(_)) = waits {
             result = format!("{result}; now {silenced}");
         }
         return (Some(cause), result);
     }
+
     let targets = handler.action().targets().join(", ");
     let is_fallback = handler.policy().is_some_and(|policy| policy.is_fallback);
     let waiting = |result: String| (Some(Cause::Waiting), result);
+
     match (waits, record.map(|record| record.state)) {
         _ if !is_matched => (None, format!("does not match: {}", handler.spec().matching)),
         _ if handler.spec().kind == "publish" => (None, format!("passes it on to topic {targets}")),
