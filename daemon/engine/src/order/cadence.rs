@@ -21,8 +21,13 @@ const ERRATIC_RATIO: f32 = 3.5;
 /// The coarsest precision of a log's timestamps, in nanoseconds.
 const COARSEST_PRECISION: f32 = 1e9;
 
-/// An erratic step adds this much doubt, and any other step takes one away.
+/// An erratic step adds this much doubt, and any other step takes at least one away.
 const ERRATIC_DOUBT: u8 = 16;
+
+/// An even step of over a second takes this much doubt away if it follows another one, so that a
+/// host that has lost some points is soon sorted again. A log has such steps only within a burst,
+/// where they are shorter.
+const EVEN_RELIEF: u8 = 8;
 
 /// A regular series may have this much doubt. A long pause can make two erratic steps.
 const TOLERATED_DOUBT: u8 = 2 * ERRATIC_DOUBT;
@@ -86,6 +91,8 @@ impl Cadence {
         let is_rounded = self.ties != self.previous_ties && step <= COARSEST_PRECISION;
         self.doubt = if is_far_off || is_rounded {
             MAX_DOUBT.min(self.doubt.saturating_add(ERRATIC_DOUBT))
+        } else if is_even && self.is_even == Some(true) && step > COARSEST_PRECISION {
+            self.doubt.saturating_sub(EVEN_RELIEF)
         } else {
             self.doubt.saturating_sub(1)
         };

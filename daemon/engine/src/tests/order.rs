@@ -88,6 +88,14 @@ fn a_point_waits_only_for_a_hole_in_a_regular_series() {
     }
 }
 
+#[test]
+fn a_series_that_has_lost_many_points_is_sorted_again_after_ten_more() {
+    let patchy = [0, 10, 20, 70, 120, 130, 180, 190, 240, 250, 300];
+    let patchy: String = patchy.map(|second| format!("{second}: a=1@{second};")).concat();
+    let writes = format!("{patchy}{}420: a=1@420; 423: a=9@410", steady("a=1", 310..410, 0));
+    assert_eq!(play(&format!("{BY_HOST}{THRESHOLD}"), &writes), "9@410+13 1@420+3");
+}
+
 /// Its clock advances by a second with each reading, so a task yields as soon as it can.
 #[derive(Default)]
 struct SlowMachine(Cell<u64>);
