@@ -101,6 +101,8 @@ pub(crate) struct Context {
     pub(crate) expired: Vec<Group>,
     /// The current message derives from rows that a query filled in.
     filled: bool,
+    /// The current point is a copy of one that the task has had: see [`Graph::copy`].
+    is_copy: bool,
     /// The input on which the current message arrives.
     input: usize,
     /// The empty string, as the database of computed points. Each task has its own, so that threads
@@ -133,6 +135,8 @@ pub(crate) struct NodeInfo {
     shift: Duration,
     /// One of the node's inputs has a stage.
     is_ordered: bool,
+    /// The node only selects points, so a copy may pass it on its way to `stats`.
+    is_filter: bool,
     quiet: bool,
     /// The node has no state from earlier, and may still get its history.
     pub(crate) is_empty: bool,
@@ -191,6 +195,8 @@ impl Slot {
             quiet: planned.quiet,
             shift: planned.lead,
             is_ordered,
+            is_filter: matches!(planned.kind.label, "from" | "where")
+                && !planned.has_stateful_lambda,
             is_empty: true,
             ..NodeInfo::default()
         };
@@ -223,6 +229,19 @@ impl Graph {
             self.context.written = Some(Stamp::for_written(&point.point));
         }
         enter(&mut self.slots, MessageRef::Point(point), &mut self.context, world);
+    }
+
+    /// Delivers the copy of a point. It passes only filters, and reaches the `stats` that watch
+    /// them.
+    pub(crate) fn copy(&mut self, point: &GroupedPoint, world: &dyn World) {
+        self.context.is_copy = true;
+        enter(&mut self.slots, MessageRef::Point(point), &mut self.context, world);
+        self.context.is_copy = false;
+    }
+
+    /// True if a `stats` watches one of the nodes.
+    pub(crate) fn has_watchers(&self) -> bool {
+        self.slots.iter().any(|slot| !slot.info.watchers.is_empty())
     }
 
     /// Returns a node and its output, for calls outside the flow of messages.
@@ -271,6 +290,9 @@ fn first<'a>(
 /// Delivers a message to the current input of the first node of `slots`.
 #[inline]
 fn deliver(slots: &mut [Slot], message: MessageRef<'_>, context: &mut Context, world: &dyn World) {
+    if context.is_copy && !slots[0].info.is_filter {
+        return;
+    }
     if slots[0].stages.get(context.input).is_none_or(Option::is_none) {
         enter(slots, message, context, world);
     } else if order_stages::offer(slots, &message, context, world) {

@@ -111,7 +111,7 @@ pub(crate) struct PlannedNode {
     /// One of its lambdas calls `now()` or `rand()`.
     is_nondeterministic: bool,
     /// One of its lambdas remembers earlier points.
-    has_stateful_lambda: bool,
+    pub(crate) has_stateful_lambda: bool,
     /// The longest period of `rate` in its lambdas; `None` if they do not call it.
     pub(crate) rate_period: Option<Duration>,
 }

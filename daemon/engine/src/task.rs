@@ -301,8 +301,8 @@ impl Task {
         })
     }
 
-    /// Sorts the points of a write by time, if the task goes by their times. Points with equal times
-    /// keep their order.
+    /// Sorts the points of a write by time, if the task goes by their times. Points with equal
+    /// times keep their order.
     pub fn sort_write(&self, points: &mut Arc<[Arc<Point>]>) {
         if self.graph.has_stages && !points.is_sorted_by_key(|point| point.time) {
             Arc::make_mut(points).sort_by_key(|point| point.time);
@@ -310,7 +310,8 @@ impl Task {
     }
 
     /// Runs the points of one write through the task. They must be those that the
-    /// [`crate::Index`] selected for this task, after [`Task::sort_write`]. `now` is the wall clock.
+    /// [`crate::Index`] selected for this task, after [`Task::sort_write`]. `now` is the wall
+    /// clock.
     ///
     /// Returns how many points were processed. That is fewer than given if the time slice ran out.
     pub fn handle_points(&mut self, now: Time, points: &[Arc<Point>], world: &dyn World) -> usize {
@@ -351,6 +352,19 @@ impl Task {
         self.graph.context.marks.is_backlog = false;
         self.throughput.count(now, done as u64);
         done
+    }
+
+    /// Takes live points that the task has already had from InfluxDB. They change no result, but
+    /// show a `deadman` that their writer is alive.
+    pub fn handle_copies(&mut self, now: Time, points: &[Arc<Point>], world: &dyn World) {
+        if self.finishing.is_some() || !self.graph.has_watchers() {
+            return;
+        }
+        self.graph.begin_call(now);
+        for point in points {
+            let point = GroupedPoint { point: point.clone(), group: self.ungrouped.clone() };
+            self.graph.copy(&point, world);
+        }
     }
 
     /// Shows the task points that it will have got by `now`, so that it knows which of them are

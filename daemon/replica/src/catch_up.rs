@@ -122,7 +122,8 @@ impl CatchUp {
     ) -> Option<Self> {
         // The history comes first. It ends where the gap begins, so that old and new nodes go
         // through the gap together. Its length is the *lookback*: how far back the nodes without
-        // state need points. If the second task cannot start, the history is left out.
+        // state need points. The second task has the plan and the settings of the first, so its
+        // start is not expected to fail.
         let present = state.missed.map_or(state.began, |missed| missed.clock);
         let lookback = state.task.limited_lookback(spec.usual_history());
         if lookback.0 > 0
@@ -149,11 +150,11 @@ impl CatchUp {
         let mut missed = state.missed?;
 
         // The part of the gap that is too old to read is skipped. It is reported only if the task
-        // was down. If it was running meanwhile, it has had the points that came live, and the
+        // was down. If it was running meanwhile, it may lack only some of those points, and the
         // report would overstate the loss.
         let earliest = now.minus(spec.catch_up);
         if missed.since < earliest {
-            if missed.origin != SnapshotOrigin::Peer {
+            if missed.was_down() {
                 let why = "it is longer ago than [task] catch-up".to_owned();
                 gaps.push(Gap { from: missed.since, until: earliest, why });
             }
@@ -287,7 +288,8 @@ impl CatchUp {
                     !is_live && had.last(series).is_none_or(|last| point.time <= last)
                 }
                 // The read begins before the gap in order to find late points, so the task has had
-                // some of its points.
+                // some of its points. A live point is kept, so that it comes in order with those
+                // that were read. The task later skips its copy in the inbox.
                 Stage::Gap(_) => state.task.seen.last(series).is_none_or(|last| last < point.time),
             };
             if is_wanted {

@@ -82,6 +82,7 @@ pub struct Replica {
     /// Only points, timeouts and responses from before this time may be handled. Later ones wait,
     /// because a write that belongs before them may still come.
     may_run_until: Instant,
+    /// How far timers may run before a write or a probe has to show that there is no gap.
     trust: Trust,
     /// Set while a database of the task is polled.
     polls: Option<PollProgress>,

@@ -113,6 +113,11 @@ pub(crate) struct Missed {
 }
 
 impl Missed {
+    /// False if the task was running while it missed the points.
+    pub(crate) fn was_down(self) -> bool {
+        self.origin != SnapshotOrigin::Peer
+    }
+
     pub(crate) fn has_crashed(self) -> bool {
         self.origin == SnapshotOrigin::Crash
     }

@@ -129,7 +129,7 @@ impl Search {
                 self.failing_since = None;
                 theirs.member
             }
-            // The member answers comparisons again, so the call probably began during an outage.
+            // The member answers comparisons again, so the call probably began while it was away.
             // It was unreachable and not busy, so it is asked again without a back-off.
             Response::Failed(member) if answering.contains(&member) => {
                 self.back_off = Duration::ZERO;
@@ -153,7 +153,8 @@ impl Search {
                 return true;
             }
             // The member will have a state when it has caught up, or has handled the writes that
-            // this one has seen. The search waits for that until its deadline.
+            // this one has seen. The search waits for that until its deadline. It skips the rest of
+            // the round, because a member that is not worth waiting for answers `NotReady`.
             Response::Running => {
                 self.failing_since = None;
                 return self.next_round(now, peer_timeout);

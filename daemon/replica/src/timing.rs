@@ -40,8 +40,8 @@ pub(crate) const STALL_EXTRA_WAIT: Duration = NO_ANSWER.saturating_mul(3);
 /// The bounds of the time between a write or a probe and the next probe.
 pub(crate) const MIN_PROBE_INTERVAL: Duration = Duration::from_millis(1500);
 pub(crate) const MAX_PROBE_INTERVAL: Duration = Duration::from_mins(1);
-/// While a gap goes on, probes find newer points within this time, unless the writers have stopped.
-/// Telegraf collects every 10 s by default.
+/// In a gap, probes find newer points within this time, unless the writers have stopped. Telegraf
+/// collects every 10 s by default.
 pub(crate) const NEXT_READ: Duration = Duration::from_secs(15);
 /// A failed probe begins a new outage only if none has failed for this long.
 pub(crate) const OUTAGE_SPACING: Duration = Duration::from_secs(70);

@@ -230,6 +230,8 @@ impl WriteLog {
             return;
         };
 
+        // If the member is cut off, the writes since its last comparison came in that time. They
+        // are counted before `succeeded` ends it.
         for database in &mut self.databases {
             let count = std::mem::take(&mut database.uncompared);
             if self.contact.is_cut_off() {
@@ -237,10 +239,12 @@ impl WriteLog {
             }
         }
 
+        // `succeeded` tells a restart of the peer by the position that `merge` then overwrites.
         self.contact.succeeded(now, from, began, &page);
         self.merge(now, from, &page, subscribes);
-        if let Some(late) = self.known.last_late {
-            // The next write may be late, too, and only a comparison would show that.
+        let missing = (0..self.databases.len()).map(|index| self.known.last_missing(now, index));
+        if let Some(late) = missing.fold(self.known.last_late, Option::max) {
+            // The next write may be late or lost, too, and only a comparison would show that.
             self.contact.be_strict_until(late + MAX_WAIT);
         }
     }
@@ -288,7 +292,7 @@ impl WriteLog {
     }
 
     /// Sets the databases that tasks read and InfluxDB has, each with the way in which its writes
-    /// come here. Returns those to probe now.
+    /// come here. Returns those to probe now, including those whose probe has not ended yet.
     pub fn watch(&mut self, now: Instant, ways: &[(Dbrp, WriteKind)]) -> Vec<Dbrp> {
         let ways: BTreeMap<_, _> =
             ways.iter().map(|(dbrp, way)| (self.index_of(dbrp), *way)).collect();
@@ -357,7 +361,8 @@ impl WriteLog {
             || self.pollings(dbrps).any(|polling| polling.last_points >= Some(since))
     }
 
-    /// True from the probe that finds a gap, or no InfluxDB, until the next write.
+    /// True from the probe that finds a gap until the next write. With a subscription, also from a
+    /// probe that does not reach InfluxDB.
     pub fn is_broken(&self, dbrp: &Dbrp) -> bool {
         self.watches(std::slice::from_ref(dbrp)).any(|watch| watch.is_broken)
     }

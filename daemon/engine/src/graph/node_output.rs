@@ -150,7 +150,7 @@ impl Out<'_> {
             MessageRef::Barrier(..) | MessageRef::DeleteGroup(_) => None,
         };
         let Some(point) = point else { return };
-        if self.context.filled {
+        if self.context.filled || self.context.is_copy {
             return;
         }
         for id in &*self.info.observers {
@@ -182,6 +182,11 @@ impl Out<'_> {
             hashes: Hashes::default(),
         };
         GroupedPoint { point: point.into(), group: group.clone() }
+    }
+
+    /// True if the current point is a copy of one that the task has had.
+    pub(crate) fn is_copy(&self) -> bool {
+        self.context.is_copy
     }
 
     /// The input on which the current message arrived. Valid only until the node emits something,

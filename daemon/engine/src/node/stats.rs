@@ -111,6 +111,21 @@ fn report(group: &Group, emitted: i64, time: Time, out: &mut Out<'_>) {
     out.point(&out.new_point(&"stats".into(), group, count));
 }
 
+impl StatsNode {
+    /// A copy shows that a writer is sending its buffer, so the newer points of the group may still
+    /// be in there. It counts only if the group would otherwise fall silent in this interval: it
+    /// must neither double a count, nor revive a group that is already silent.
+    fn count_copy(&mut self, group: &Group) {
+        let Some(next) = self.next else { return };
+        let Some(count) = self.groups.get_mut(group) else { return };
+        let start = next.minus(self.interval);
+        let previous_interval = start.minus(self.interval)..start;
+        if previous_interval.contains(&count.newest) {
+            count.points += 1;
+        }
+    }
+}
+
 impl RunningNode for StatsNode {
     saves!(groups, imports, next, interval, reported_nothing);
 
@@ -134,6 +149,11 @@ impl RunningNode for StatsNode {
     }
 
     fn point(&mut self, point: &GroupedPoint, out: &mut Out<'_>) {
+        if out.is_copy() {
+            self.count_copy(&point.group);
+            return;
+        }
+
         let time = out.plausible(point.point.time);
         let count = self.groups.entry(&point.group, || Count { points: 0, newest: time });
         if self.lateness.0 > 0 && out.plausible(count.newest).since(time) > IMPORT_AGE {

@@ -6,6 +6,7 @@ use member::Now;
 
 use super::{Event, Output, Phase, Replica};
 use crate::catch_up::{CatchUp, Progress, Slice};
+use crate::state::Missed;
 use crate::timing::{GAP_BUDGET, GRACE, HEAD_START, HISTORY_BUDGET, MAX_WAIT};
 use crate::{Instant, WriteLog};
 
@@ -31,8 +32,7 @@ impl Replica {
         if self.spec.catch_up.0 > 0 && lacks_past {
             // After a downtime, the results that this task reads are not in InfluxDB until the task
             // that writes them has caught up.
-            let was_down =
-                self.state.missed.is_some_and(|missed| missed.origin != SnapshotOrigin::Peer);
+            let was_down = self.state.missed.is_some_and(Missed::was_down);
             let deadline = if was_down && self.spec.reads_results { now + HEAD_START } else { now };
             Phase::CatchingUp(Box::new(CatchingUp { deadline, stage: None, repaired_until: now }))
         } else {

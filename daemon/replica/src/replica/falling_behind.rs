@@ -27,6 +27,7 @@ impl Replica {
         }
 
         self.may_run_until = Instant::NEVER;
+        // Timers wait for a probe only if the task could read the points that it finds.
         self.trust = if self.fills_gaps() { log.trust(self.dbrps()) } else { Trust::FULL };
         self.check_polls(now, log);
         self.outage_until =
@@ -38,13 +39,15 @@ impl Replica {
             && self.is_live()
             && self.delay(now) > MAX_WAIT
         {
-            // The task has lost points anyway, and is later than other members wait for. The writes
-            // before that loss would only keep it from the present.
+            // The task has lost points anyway, and is so late that other members no longer wait for
+            // it. Without the writes before that loss, it reaches the loss at once. The repair or
+            // the report of the loss then covers those writes, too.
             self.inbox.drop_until(overflow.until);
         }
 
         // A copy can include writes that reach this member only later. They must not count twice.
-        // A write that has begun is finished, because a state includes only whole writes.
+        // A write that has begun is finished, because a state includes only whole writes. A task
+        // that is not live keeps them all, because its next state may not include them.
         while self.is_live()
             && !self.inbox.has_begun()
             && let Some(next) = self.inbox.first()

@@ -163,16 +163,16 @@ impl Replica {
 
     /// False if InfluxDB must first confirm that it has no writes from before the timer.
     fn is_trusted(&self, Timer { due, at }: Timer) -> bool {
-        at < self.trust.deadman
-            || (at < self.trust.timers && !self.state.task.suspects_silence(due))
+        at <= self.trust.deadman
+            || (at <= self.trust.timers && !self.state.task.suspects_silence(due))
     }
 
     fn time_out(&mut self, now: Now, world: &dyn World) -> bool {
         let is_due = |timer: &Timer| timer.due <= now.wall && self.is_next(*timer);
         let Some(timer) = self.next_timer(now).filter(is_due) else { return false };
 
-        // The silence before this timer may be a gap. The timer waits for a probe, which is
-        // requested only once.
+        // The silence before this timer may be a gap. The timer waits for a write or a probe, which
+        // is requested only once.
         if !self.is_trusted(timer) {
             if self.probe_requested != self.trust.deadman {
                 self.probe_requested = self.trust.deadman;
@@ -237,9 +237,10 @@ impl Replica {
 
         // Polls and reads from InfluxDB overlap with live writes, so the task has to track which
         // points it has had.
-        let may_be_read = self.polls.is_some() || (self.spec.catch_up.0 > 0 && write.is_shared());
+        let is_polled = self.polls.is_some();
+        let may_be_read = is_polled || (self.spec.catch_up.0 > 0 && write.is_shared());
         let done = if may_be_read {
-            handle_unread(task, now.wall, points, world)
+            handle_unread(task, now.wall, points, is_polled, world)
         } else {
             task.continue_write(now.wall, points, world)
         };
@@ -254,6 +255,7 @@ fn handle_unread(
     task: &mut Task,
     now: Time,
     mut points: &[Arc<Point>],
+    is_polled: bool,
     world: &dyn World,
 ) -> usize {
     let mut skipped = 0;
@@ -261,8 +263,13 @@ fn handle_unread(
         let was_read =
             |point: &&Arc<Point>| task.seen.was_read(SeriesKey::from_point(point), point.time);
         skipped = points.iter().take_while(was_read).count();
-        points = &points[skipped..];
-        points = &points[..points.iter().take_while(|point| !was_read(point)).count()];
+        let (copies, rest) = points.split_at(skipped);
+        points = &rest[..rest.iter().take_while(|point| !was_read(point)).count()];
+        // A writer that sends copies may have newer points in its buffer, which only polls would
+        // show.
+        if !is_polled {
+            task.handle_copies(now, copies, world);
+        }
     }
     let done = task.continue_write(now, points, world);
     for point in &points[..done] {

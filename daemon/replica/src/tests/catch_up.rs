@@ -312,6 +312,51 @@ fn nor_does_it_for_a_host_whose_clock_is_wrong() {
 }
 
 #[test]
+fn a_deadman_does_not_take_the_first_seconds_of_a_gap_for_silence() {
+    for unnoticed in [4, 8, 14] {
+        let mut lab = Lab::new("|where(lambda: \"host\" == 'a')|deadman(0.0, 5s)");
+        lab.start(None);
+        lab.run_until(20);
+
+        // Probes find nothing newer until the hosts collect again.
+        lab.fault = Some(Fault::Block);
+        for _ in 0..unnoticed {
+            lab.known = usize::MAX;
+            lab.run_until(lab.second + 1);
+        }
+        lab.known = 0;
+        lab.run_until(60);
+        lab.fault = None;
+        assert_eq!(lab.finish(), [""; 0], "{unnoticed} s");
+    }
+}
+
+#[test]
+fn the_backlog_of_a_writer_defers_the_alert_of_a_deadman_but_does_not_end_it() {
+    for (copy_in, expect) in [(None, "210"), (Some(203), "220"), (Some(213), "210")] {
+        let mut lab = Lab::new("|where(lambda: \"host\" == 'a')|deadman(0.0, 10s)");
+        lab.way = WriteKind::Cluster;
+        lab.start(None);
+        lab.suffer(Fault::Stop);
+
+        // The task has read the host's points up to second 190. Only other hosts go on.
+        let copy = lab.stored.last().cloned().expect("a point");
+        for second in 191..240 {
+            let now = Instant::START + Duration::from_secs(second);
+            let write = lab.log.add(now, &dbrp(), lab.way, second);
+            let points = (copy_in == Some(second)).then(|| copy.clone()).into_iter().collect();
+            lab.replica.as_mut().expect("it runs").handle_points(Points {
+                write,
+                points,
+                bytes: 0,
+            });
+            lab.work(at(now));
+        }
+        assert_eq!(lab.sent, [format!("host=a {expect} CRITICAL")], "{copy_in:?}");
+    }
+}
+
+#[test]
 fn in_a_gap_a_deadman_counts_the_points_that_were_stored_since_the_last_read() {
     let mut lab = Lab::new("|where(lambda: \"host\" == 'b')|deadman(0.0, 10s)");
     lab.start(None);
@@ -492,23 +537,43 @@ fn a_read_ends_when_its_time_or_the_memory_for_live_points_is_spent() {
 }
 
 #[test]
-fn only_a_timer_that_may_report_silence_causes_a_probe_while_writes_keep_their_pace() {
+fn a_write_that_overtakes_a_requested_probe_ends_no_gap() {
+    let mut log = WriteLog::new(0);
+    let ways = [(dbrp(), WriteKind::Subscription)];
+    log.watch(Instant::START, &ways);
+    for minute in 0..10 {
+        let start = Instant::START + Duration::from_mins(minute);
+        for now in (0..60).map(|second| start + Duration::from_secs(second)) {
+            if !log.watch(now, &ways).is_empty() {
+                log.handle_probe(now, &dbrp(), Probe::Nothing);
+            }
+        }
+        log.request_probe(&[dbrp()]);
+        log.add(start + Duration::from_millis(59_500), &dbrp(), WriteKind::Subscription, minute);
+    }
+    assert_eq!(log.gap_began(&[dbrp()]), None);
+}
+
+#[test]
+fn a_timer_that_may_report_silence_waits_for_the_next_write_or_for_15_s_without_any() {
     let deadman = "|deadman(0.0, 10s)";
     let barrier = "|barrier().idle(13s)|alert().crit(lambda: FALSE)";
-    for (rule, dies, probes, sent) in [
-        (deadman, false, 0, 0),
-        (deadman, true, 1, 1),
-        (barrier, false, 0, 0),
-        (barrier, true, 1, 0),
+    // The host's last point comes in second 143, and the database's last write as given.
+    for (rule, last_write, is_probed, sent_in) in [
+        (deadman, 193, false, Some(163)),
+        (deadman, 153, true, Some(168)),
+        (deadman, 143, true, Some(160)),
+        (barrier, 193, false, None),
     ] {
         let mut lab = Lab::new(rule);
         lab.start(None);
         lab.run_until(1);
+        let mut first_sent = None;
         for second in 2..200 {
             let now = Instant::START + Duration::from_secs(second);
-            if second % 10 == 3 {
+            if second % 10 == 3 && second <= last_write {
                 let write = lab.log.add(now, &dbrp(), WriteKind::Subscription, second);
-                let count = usize::from(!dies || second < 150);
+                let count = usize::from(second <= 143);
                 let point = Point { time: at(now).wall, ..Point::clone(&lab.stored[0]) };
                 let points = Points { write, points: [Arc::new(point)][..count].into(), bytes: 0 };
                 lab.replica.as_mut().expect("it runs").handle_points(points);
@@ -518,8 +583,9 @@ fn only_a_timer_that_may_report_silence_causes_a_probe_while_writes_keep_their_p
             }
             lab.probe(now);
             lab.work(at(now));
+            first_sent = first_sent.or(lab.sent.first().map(|_| second));
         }
-        assert_eq!((lab.probes, lab.sent.len()), (probes, sent), "{rule}");
+        assert_eq!((lab.probes > 0, first_sent), (is_probed, sent_in), "{rule}, {last_write}");
     }
 }
 

@@ -45,6 +45,21 @@ fn a_paused_member_raises_the_alerts_of_a_silence_during_its_pause() {
 }
 
 #[test]
+fn a_member_that_has_missed_a_write_compares_before_it_reports_silence() {
+    let mut cluster = Cluster::start(3);
+    cluster.write(1, &[1, 2]);
+    cluster.write_to_all(6);
+
+    // Each of the next two intervals of the `deadman` has one write, just before its end.
+    cluster.run(9 * STEP);
+    cluster.write_to_all(1);
+    cluster.run(SECOND);
+    cluster.write(1, &[1, 2]);
+    cluster.write_to_all(6);
+    assert_eq!((cluster.sums(), cluster.raised), (vec![cluster.written; 3], vec![]));
+}
+
+#[test]
 fn a_member_that_gets_its_writes_later_and_later_needs_no_copy() {
     let mut cluster = Cluster::start(3);
     for number in 4..20 {

@@ -1,8 +1,8 @@
 //! Finds gaps: times in which no member gets the writes that InfluxDB has.
 //!
 //! When a database is silent for longer than usual, each member *probes* InfluxDB for newer points.
-//! A gap is logged as a write that all members have missed. So their tasks fall behind, one of them
-//! reads the points, and the others copy its state.
+//! If it finds any, it logs a write that all members have missed. So their tasks fall behind, one
+//! of them reads the points, and the others copy its state.
 
 use std::ops::Range;
 use std::time::Duration;
@@ -33,19 +33,20 @@ pub(super) struct Watch {
     rhythm: Rhythm,
     /// The last write to any member, or the last probe that found something wrong.
     silent_since: Instant,
-    /// True if a task waits for the next probe, which then comes as soon as possible.
+    /// True if a task waits for a probe, which then comes as soon as it can be conclusive.
     pub(super) is_urgent: bool,
-    /// The last write to any member, or the last probe.
+    /// The last write to any member, or the last probe. It follows the clock while other members
+    /// have had later writes than this one, because those members then do the probing.
     checked: Instant,
     /// The last write to this member.
     heard: Instant,
     /// The last write to any other member.
     heard_elsewhere: Instant,
-    /// All writes before this time have arrived, or belong to a gap that was logged.
+    /// All writes before this time have reached some member, or belong to a gap that was logged.
     complete: Instant,
     /// Writes may be getting lost. The next one that arrives ends a gap.
     pub(super) is_broken: bool,
-    /// When a probe last found a gap, unless a write has come since.
+    /// When any member last found a gap, unless a write has come here since.
     gap_found: Option<Instant>,
     /// When the last gap began.
     pub(super) gap_began: Option<Instant>,
@@ -73,30 +74,51 @@ impl Watch {
     /// Returns true if the database should be probed now.
     pub(super) fn poll_probe(&mut self, now: Instant, has_contact: bool) -> bool {
         if has_contact && self.heard + GRACE < self.heard_elsewhere {
-            // Other members still get writes, so there is no gap. A probe would mistake the writes
-            // that only this member has missed for one.
+            // Other members have had later writes. A probe from here would mistake those, which
+            // only this member has missed, for a gap.
             self.checked = now;
             self.complete = now;
         }
         self.next_probe() <= now
     }
 
-    /// Probes begin when a silence is half as long again as usual, and get rarer while it lasts.
     fn next_probe(&self) -> Instant {
+        let regular = self.next_regular_probe();
+        if !self.is_urgent {
+            return regular;
+        }
+        regular.min(self.conclusive_from().max(self.checked + MIN_PROBE_INTERVAL))
+    }
+
+    /// Probes begin when a silence is half as long again as usual, and get rarer while they find
+    /// nothing wrong.
+    fn next_regular_probe(&self) -> Instant {
         let unusual = self.silent_since + self.rhythm.usual * 3 / 2;
         let interval = unusual.since(self.checked).max(self.checked.since(self.silent_since) / 2);
-        let longest = if self.is_urgent { MIN_PROBE_INTERVAL } else { MAX_PROBE_INTERVAL };
-        self.checked + interval.clamp(MIN_PROBE_INTERVAL, longest)
+        self.checked + interval.clamp(MIN_PROBE_INTERVAL, MAX_PROBE_INTERVAL)
+    }
+
+    /// When points were last seen: in a write to any member, or by a probe.
+    fn last_points(&self) -> Instant {
+        self.heard.max(self.heard_elsewhere).max(self.gap_found.unwrap_or_default())
+    }
+
+    /// From this time on, a probe that finds no points shows that there is no gap. An earlier one
+    /// does not: it sees only newer times, and so misses a host that flushes points with the same
+    /// times as the hosts before it.
+    fn conclusive_from(&self) -> Instant {
+        self.last_points() + NEXT_READ
     }
 
     pub(super) fn handle_probe(&mut self, now: Instant, probe: Probe) {
         self.checked = now;
-        self.is_urgent = false;
+        self.is_urgent &= now < self.conclusive_from();
         self.outage.handle_probe(now, probe);
         match probe {
             Probe::Nothing if self.is_broken => {}
             Probe::Nothing => self.complete = now,
-            // Other writers try again, and Telegraf even reaches the members without InfluxDB.
+            // Only a subscription loses writes then. Direct writers try again, and may even reach
+            // the members without InfluxDB.
             Probe::Unreachable if self.way != WriteKind::Subscription => {}
             Probe::Unreachable => self.note_broken(now),
             Probe::Gap => self.note_gap(now),
@@ -106,7 +128,7 @@ impl Watch {
     /// Notes a write here that InfluxDB has. Returns true if it ends a gap.
     pub(super) fn handle_write(&mut self, now: Instant) -> bool {
         // If a probe is long overdue, the process did not run, and InfluxDB may have given up.
-        let ends_gap = self.is_broken || self.next_probe() + MAX_WAIT / 2 < now;
+        let ends_gap = self.is_broken || self.next_regular_probe() + MAX_WAIT / 2 < now;
         if ends_gap {
             self.note_gap(now);
         } else {
@@ -150,26 +172,24 @@ impl Watch {
         self.complete = end;
     }
 
-    /// The times up to which timers may fire. They include a margin, so that a probe that is
-    /// answered at once holds up no timer.
+    /// The times up to which timers may fire.
     pub(super) fn trust(&self) -> Trust {
-        // A probe sees only newer times, and so misses the hosts that have flushed since the last
-        // read. While a gap goes on, timers therefore wait for the next read.
-        if let Some(found) = self.gap_found
-            && self.checked < found + NEXT_READ
-        {
-            return Trust { timers: found, deadman: found };
+        // With this margin, a probe that is answered at once holds up no timer.
+        let margin = 2 * COMPARE_INTERVAL;
+        let timers = self.next_probe() + margin;
+        if self.checked >= self.conclusive_from() {
+            return Trust { timers, deadman: self.checked + MIN_PROBE_INTERVAL + margin };
         }
 
-        let margin = 2 * COMPARE_INTERVAL;
-        Trust {
-            timers: self.next_probe() + margin,
-            deadman: self.checked + MIN_PROBE_INTERVAL + margin,
-        }
+        // A gap may have begun after the last points, so a `deadman` waits for the next ones. While
+        // a gap is known to go on, all timers do.
+        let last_points = self.last_points();
+        let timers = if self.gap_found.is_some() { last_points } else { timers };
+        Trust { timers, deadman: last_points }
     }
 }
 
-/// The times from which timers wait for a write or a probe, so that they do not take a gap for
+/// The times after which timers wait for a write or a probe, so that they do not take a gap for
 /// silence.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Trust {
@@ -191,7 +211,7 @@ impl Trust {
 struct Rhythm {
     /// The longest recent silences, longest first. Each is kept for eight times its length.
     silences: Vec<Range<Instant>>,
-    /// The length of the second longest silence. The longest may have been an outage.
+    /// The length of the second longest silence. The longest may have been a fault.
     usual: Duration,
 }
 

@@ -144,6 +144,14 @@ impl KnownWrites {
         later.copied().take_while(move |write| write.database == database)
     }
 
+    /// Of the writes to a database that are late and have not come, when the newest one arrived at
+    /// another member.
+    pub(super) fn last_missing(&self, now: Instant, database: usize) -> Option<Instant> {
+        let bound = |since| Overdue { database, since, fingerprint: 0 };
+        let mut late = self.overdue.range(bound(Instant::START)..bound(now - COMPARE_INTERVAL));
+        late.next_back().map(|write| write.since)
+    }
+
     /// When a write of this member arrived at the first member. A write with the same bytes as an
     /// earlier one keeps its own time, and so its place after the writes in between.
     pub(crate) fn first_seen(&self, write: Logged) -> Instant {
