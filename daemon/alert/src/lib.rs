@@ -51,7 +51,7 @@ pub use handler_spec::{
 };
 pub use inhibition::{Inhibitions, Participant};
 pub use level::{InvalidLevel, Level};
-pub use placeholder::{Placeholder, REDACTED, refuse_placeholders};
+pub use placeholder::{Placeholder, REDACTED, find_reference, refuse_placeholders};
 pub use position::{Position, Positions};
 pub use reading::Reading;
 pub use report::{GroupKey, Report, ReportedAlert};

@@ -35,8 +35,12 @@ pub fn refuse_placeholders(kind: &str, options: &Map<String, Value>) -> Result<(
     if kind == "exec" {
         return Ok(());
     }
-    let reference = find(options, has_reference);
-    reference.map_or(Ok(()), |name| Err(Placeholder::Reference(name)))
+    find_reference(options).map_or(Ok(()), |name| Err(Placeholder::Reference(name)))
+}
+
+/// The name of the first option that has `${NAME}`.
+pub fn find_reference(options: &Map<String, Value>) -> Option<String> {
+    find(options, has_reference)
 }
 
 /// The first option with such a text.

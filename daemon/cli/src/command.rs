@@ -9,7 +9,7 @@ use serde_json::json;
 use crate::environment::Environment;
 use crate::flags::{CommandLine, Flag};
 use crate::table::{self, Column};
-use crate::terminal::LineStyle;
+use crate::terminal::{Colours, LineStyle};
 use crate::tool::Tool;
 
 pub(crate) struct Command {
@@ -89,7 +89,7 @@ impl Call {
     pub(crate) fn show(&self, data: &impl Serialize, as_text: impl FnOnce() -> String) -> Output {
         let as_json =
             || serde_json::to_string_pretty(data).expect("API types are plain JSON") + "\n";
-        if self.is_json() { as_json().into() } else { as_text().into() }
+        if self.is_json() { Output::data(as_json()) } else { as_text().into() }
     }
 
     /// Formats a list as `{"KEY": [...]}` or as a table, depending on `-o`.
@@ -110,17 +110,22 @@ pub(crate) struct Output {
     pub(crate) out: String,
     /// For standard error.
     pub(crate) note: String,
-    /// Colours the lines of both on a terminal.
-    pub(crate) style: Option<LineStyle>,
+    /// Applies to both.
+    pub(crate) colours: Colours,
 }
 
 impl Output {
     pub(crate) fn new(out: String, note: String) -> Self {
-        Self { out, note, style: None }
+        Self { out, note, colours: Colours::Highlights }
+    }
+
+    /// An output that programs can read, such as JSON, YAML or a script. It is never coloured.
+    pub(crate) fn data(out: String) -> Self {
+        Self { out, note: String::new(), colours: Colours::Off }
     }
 
     pub(crate) fn styled(self, style: LineStyle) -> Self {
-        Self { style: Some(style), ..self }
+        Self { colours: Colours::Lines(style), ..self }
     }
 
     /// An output that has nothing but a member's notes about a definition.
@@ -149,7 +154,7 @@ pub(crate) enum Failure {
     /// The command ran to its end and found problems. The report goes to standard output.
     Report(String),
     /// Like `Report`, for a test or a health check that has failed. The exit code is 1.
-    TestsFailed(String),
+    TestsFailed(Output),
     /// Some of the user's files are invalid, or not formatted. Has the exit code for failed tests.
     InvalidFiles(Output),
 }

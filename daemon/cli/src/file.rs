@@ -87,7 +87,10 @@ pub(crate) fn parse<T: DeserializeOwned>(name: &str, text: &str) -> Result<T, St
     if Path::new(name).extension().is_some_and(|extension| extension.eq_ignore_ascii_case("json")) {
         serde_json::from_str(text).map_err(|e| format!("failed to decode {name}: {e}"))
     } else {
-        serde_yaml::from_str(text).map_err(|e| format!("failed to decode {name}: {e}"))
+        serde_yaml::from_str(text).map_err(|error| {
+            let error = client::lost_value::explain_syntax_error(text, &error);
+            format!("failed to decode {name}: {error}")
+        })
     }
 }
 

@@ -197,7 +197,7 @@ async fn list(call: Call) -> CommandResult {
         [silence.id, state, begin, end, silence.author, alerts, silence.comment]
     };
     let table = call.show_list("silences", silences, titles.map(|title| left(title, 0)), row);
-    Ok(Output { out: table.out, ..Output::notes(notes) })
+    Ok(Output { note: Output::notes(notes).note, ..table })
 }
 
 /// True before a silence begins, and between its weekly periods.

@@ -21,6 +21,18 @@ pub(crate) const CYAN: Style = AnsiColor::Cyan.on_default();
 /// Chooses the style of a line. Commands cannot put colours into their text, which is escaped.
 pub(crate) type LineStyle = fn(&str) -> Style;
 
+/// How a text is coloured on a terminal.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) enum Colours {
+    /// Only the words of [`HIGHLIGHTS`].
+    #[default]
+    Highlights,
+    /// Whole lines, and the highlights in those that stay plain.
+    Lines(LineStyle),
+    /// Not at all, because a program may read the text.
+    Off,
+}
+
 /// Words that are highlighted in plain lines.
 const HIGHLIGHTS: [(&str, Style); 4] =
     [("CRITICAL", RED), ("FAILED", RED), ("✗", RED), ("WARNING", YELLOW)];
@@ -37,30 +49,26 @@ const CLEAR_LINE: &str = "\r\x1b[K";
 static PROGRESS: Mutex<Option<(Instant, String)>> = Mutex::new(None);
 
 pub(crate) fn print(text: &str) -> io::Result<()> {
-    print_styled(text, None)
+    print_styled(text, Colours::Highlights)
 }
 
-pub(crate) fn print_styled(text: &str, style: Option<LineStyle>) -> io::Result<()> {
-    write(io::stdout(), text, style)
+pub(crate) fn print_styled(text: &str, colours: Colours) -> io::Result<()> {
+    write(io::stdout(), text, colours)
 }
 
 pub(crate) fn print_error(text: &str) {
-    print_styled_error(text, None);
+    print_styled_error(text, Colours::Highlights);
 }
 
-pub(crate) fn print_styled_error(text: &str, style: Option<LineStyle>) {
-    let _ = write(io::stderr(), text, style);
+pub(crate) fn print_styled_error(text: &str, colours: Colours) {
+    let _ = write(io::stderr(), text, colours);
 }
 
 /// Writes in colour if the stream is a terminal, unless `NO_COLOR` is set or `TERM` is `dumb`.
-fn write(
-    mut stream: impl Write + IsTerminal,
-    text: &str,
-    style: Option<LineStyle>,
-) -> io::Result<()> {
+fn write(mut stream: impl Write + IsTerminal, text: &str, colours: Colours) -> io::Result<()> {
     let mut text = escape(text);
     if understands_escapes(&stream) && !anstyle_query::no_color() {
-        let lines: Vec<_> = text.split('\n').map(|line| coloured(line, style)).collect();
+        let lines: Vec<_> = text.split('\n').map(|line| coloured(line, colours)).collect();
         text = lines.join("\n");
     }
     stream.write_all(text.as_bytes())?;
@@ -71,8 +79,12 @@ fn understands_escapes(stream: &impl IsTerminal) -> bool {
     stream.is_terminal() && anstyle_query::term_supports_color()
 }
 
-fn coloured(line: &str, style: Option<LineStyle>) -> String {
-    let style = style.map_or(PLAIN, |style| style(line));
+fn coloured(line: &str, colours: Colours) -> String {
+    let style = match colours {
+        Colours::Highlights => PLAIN,
+        Colours::Lines(line_style) => line_style(line),
+        Colours::Off => return line.to_owned(),
+    };
     if !style.is_plain() && !line.is_empty() {
         return format!("{style}{line}{style:#}");
     }
@@ -160,7 +172,8 @@ mod tests {
             ("✗ c", "\x1b[31m✗\x1b[0m c"),
             ("+d CRITICAL", "\x1b[32m+d CRITICAL\x1b[0m"),
         ] {
-            assert_eq!(coloured(line, Some(style)), expect);
+            assert_eq!(coloured(line, Colours::Lines(style)), expect);
+            assert_eq!(coloured(line, Colours::Off), line);
         }
     }
 

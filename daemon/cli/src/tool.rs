@@ -8,7 +8,7 @@ use crate::command::{Call, Command, FORMAT, Failure, Output};
 use crate::connection::GLOBAL_FLAGS;
 use crate::environment::Environment;
 use crate::flags::{CommandLine, Flag};
-use crate::terminal::{self, LineStyle};
+use crate::terminal::{self, Colours};
 
 /// A command-line tool.
 pub struct Tool {
@@ -71,12 +71,12 @@ pub(crate) struct Outcome {
     pub(crate) code: u8,
     pub(crate) out: String,
     pub(crate) err: String,
-    pub(crate) style: Option<LineStyle>,
+    pub(crate) colours: Colours,
 }
 
 impl Outcome {
-    fn new(code: u8, Output { out, note, style }: Output) -> Self {
-        Self { code, out, err: note, style }
+    fn new(code: u8, Output { out, note, colours }: Output) -> Self {
+        Self { code, out, err: note, colours }
     }
 
     fn stdout(code: u8, out: String) -> Self {
@@ -96,8 +96,8 @@ impl Tool {
         let outcome = self.run(words.collect(), Environment::from_process(commit));
         terminal::stop_progress();
 
-        terminal::print_styled_error(&outcome.err, outcome.style);
-        match terminal::print_styled(&outcome.out, outcome.style) {
+        terminal::print_styled_error(&outcome.err, outcome.colours);
+        match terminal::print_styled(&outcome.out, outcome.colours) {
             // A reader such as `head` may close the pipe early.
             Err(e) if e.kind() != io::ErrorKind::BrokenPipe => ExitCode::from(self.codes.failed),
             _ => ExitCode::from(outcome.code),
@@ -131,8 +131,9 @@ impl Tool {
             Err(Failure::InvalidUrl(text)) => Outcome::stderr(invalid_url, text + "\n"),
             Err(Failure::Error(text)) => Outcome::stderr(failed, format!("Error: {text}\n")),
             Err(Failure::Report(out)) => Outcome::stdout(failed, out),
-            Err(Failure::TestsFailed(out)) => Outcome::stdout(EXIT_TESTS_FAILED, out),
-            Err(Failure::InvalidFiles(output)) => Outcome::new(EXIT_TESTS_FAILED, output),
+            Err(Failure::TestsFailed(output) | Failure::InvalidFiles(output)) => {
+                Outcome::new(EXIT_TESTS_FAILED, output)
+            }
         }
     }
 

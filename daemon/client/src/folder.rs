@@ -97,6 +97,9 @@ pub fn parse_task(file: &Path, text: &str) -> Result<TaskRequest, InvalidDefinit
         let text = "this is a test file: move it to a folder beside tasks, such as tests";
         return Err(InvalidDefinition::key("tests", text));
     }
+    if let Some(vars) = fields.get("vars").and_then(Json::as_object) {
+        lost_value::check_map(text, vars)?;
+    }
     fields.entry("id").or_insert_with(|| stem(file).into());
     // `dbrps` may be written as "db"."rp".
     for dbrp in fields.get_mut("dbrps").and_then(Json::as_array_mut).into_iter().flatten() {
@@ -122,7 +125,7 @@ pub fn parse_handler(text: &str) -> Result<(HandlerSpec, String), InvalidDefinit
     if let Some(key) = ["id", "topic", "kind"].into_iter().find(|key| !fields.contains_key(*key)) {
         return Err(InvalidDefinition::whole(format!("`{key}` is missing")));
     }
-    lost_value::check_options(text, &spec.options)?;
+    lost_value::check_handler(text, &spec)?;
     Ok((spec, json))
 }
 

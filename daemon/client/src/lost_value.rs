@@ -3,6 +3,7 @@
 //! The text alone cannot tell them from real comments, or from lines of a longer string. So a value
 //! counts as lost only if the parser found none for its key, or failed.
 
+use alert::HandlerSpec;
 use serde_json::{Map, Value as Json};
 
 use crate::definition::{InvalidDefinition, Place};
@@ -10,11 +11,11 @@ use crate::definition::{InvalidDefinition, Place};
 const BLANKS: [char; 2] = [' ', '\t'];
 const QUOTES: [char; 2] = ['"', '\''];
 
-/// A key, or the dash of a list item, that is followed by `#` and a word.
+/// A key or a list item whose value begins with `#` and a word.
 struct Suspect<'a> {
     /// `None` for a list item.
     key: Option<&'a str>,
-    /// Where the key or the dash begins in the text, in bytes.
+    /// Where the key or the item begins in the text, in bytes.
     offset: usize,
 }
 
@@ -34,11 +35,21 @@ impl Suspect<'_> {
         }
     }
 
+    /// True if its line has it between these brackets, and not within a string or a comment.
+    fn is_between(&self, text: &str, open: char, close: char) -> bool {
+        let (before, after) = text.split_at(self.offset);
+        let before = before.rsplit('\n').next().unwrap_or_default();
+        let after = after.lines().next().unwrap_or_default();
+        let is_in_string = before.matches(QUOTES).count() % 2 == 1;
+        let unquoted: String = before.split(QUOTES).step_by(2).collect();
+        !is_in_string && !unquoted.contains('#') && unquoted.contains(open) && after.contains(close)
+    }
+
     /// The error does not quote the value, which may be a secret.
     fn to_error(&self) -> InvalidDefinition {
         let (subject, example) = match self.key {
             Some(key) => (format!("the value of `{key}`"), format!("{key}: '#…'")),
-            None => ("a list item".to_owned(), "- '#…'".to_owned()),
+            None => ("a list item".to_owned(), "'#…'".to_owned()),
         };
         let message = format!(
             "YAML reads {subject} as a comment: quote it, as in `{example}`, \
@@ -48,25 +59,30 @@ impl Suspect<'_> {
     }
 }
 
-/// Checks the `options` of a handler against the `text` that they were parsed from.
+/// Checks the `options` and `notify` of a handler against the `text` that it was parsed from.
 ///
 /// # Errors
-/// If an option, or a part of one, is null because `text` has a comment for its value.
-pub fn check_options(text: &str, options: &Map<String, Json>) -> Result<(), InvalidDefinition> {
-    let lost = suspects(text).find(|suspect| suspect.is_null_in_map(options));
+/// Those of [`check_map`].
+pub fn check_handler(text: &str, spec: &HandlerSpec) -> Result<(), InvalidDefinition> {
+    check_map(text, &spec.options)?;
+    spec.notify.as_ref().map_or(Ok(()), |block| check_map(text, block))
+}
+
+/// Checks a map, such as options or vars, against the `text` that it was parsed from.
+///
+/// # Errors
+/// If a value, or a part of one, is null because `text` has a comment in its place.
+pub fn check_map(text: &str, map: &Map<String, Json>) -> Result<(), InvalidDefinition> {
+    let lost = suspects(text).find(|suspect| suspect.is_null_in_map(map));
     lost.map_or(Ok(()), |suspect| Err(suspect.to_error()))
 }
 
-/// Describes why `text` is not YAML. In `{channel: #db}`, the comment swallows the closing brace,
-/// and the parser only notices on a later line.
+/// Describes why `text` is not YAML. In `{channel: #db}` and `[#db]`, the comment swallows the
+/// closing bracket, and the parser only notices on a later line.
 pub fn explain_syntax_error(text: &str, error: &serde_yaml::Error) -> InvalidDefinition {
-    let is_in_braces = |suspect: &Suspect<'_>| {
-        let (before, after) = text.split_at(suspect.offset);
-        let before = before.rsplit('\n').next().unwrap_or_default();
-        let after = after.lines().next().unwrap_or_default();
-        before.contains('{') && !before.contains(['"', '\'', '#']) && after.contains('}')
-    };
-    match suspects(text).find(is_in_braces) {
+    let in_map = suspects(text).find(|suspect| suspect.is_between(text, '{', '}'));
+    let in_list = inline_items(text).find(|suspect| suspect.is_between(text, '[', ']'));
+    match in_map.or(in_list) {
         Some(suspect) => suspect.to_error(),
         None => InvalidDefinition {
             message: error.to_string(),
@@ -75,9 +91,23 @@ pub fn explain_syntax_error(text: &str, error: &serde_yaml::Error) -> InvalidDef
     }
 }
 
+/// The offset of each `#` that is followed by a word.
+fn marks(text: &str) -> impl Iterator<Item = usize> {
+    let offsets = text.match_indices('#').map(|(at, _)| at);
+    offsets.filter(move |at| text[at + 1..].starts_with(|c: char| !c.is_whitespace()))
+}
+
+/// Finds the suspects that follow a `[` or a comma.
+fn inline_items(text: &str) -> impl Iterator<Item = Suspect<'_>> {
+    marks(text).filter_map(move |offset| {
+        let starts_item = text[..offset].trim_end_matches(BLANKS).ends_with(['[', ',']);
+        starts_item.then_some(Suspect { key: None, offset })
+    })
+}
+
+/// Finds the suspects that follow a key or a dash.
 fn suspects(text: &str) -> impl Iterator<Item = Suspect<'_>> {
-    text.match_indices('#').filter_map(move |(at, mark)| {
-        let has_word = text[at + mark.len()..].starts_with(|c: char| !c.is_whitespace());
+    marks(text).filter_map(move |at| {
         let before = text[..at].strip_suffix(BLANKS)?.trim_end_matches(BLANKS);
         let suspect = match before.strip_suffix('-') {
             Some(before_dash) => Suspect { key: None, offset: before_dash.len() },
@@ -86,7 +116,7 @@ fn suspects(text: &str) -> impl Iterator<Item = Suspect<'_>> {
 
         let preceding = text[..suspect.offset].trim_end_matches(BLANKS);
         let starts_entry = preceding.is_empty() || preceding.ends_with(['\n', '{', ',', '-']);
-        (has_word && starts_entry).then_some(suspect)
+        starts_entry.then_some(suspect)
     })
 }
 
@@ -101,7 +131,9 @@ fn key_at_end(text: &str) -> Option<Suspect<'_>> {
 
 #[cfg(test)]
 mod tests {
-    use crate::folder::parse_handler;
+    use std::path::Path;
+
+    use crate::folder::{parse_handler, parse_task};
 
     #[test]
     fn a_value_that_became_a_comment_is_refused_and_a_real_comment_is_not() {
@@ -117,6 +149,13 @@ mod tests {
             (" {channel: #db}", true),
             (" {'channel': #db}", true),
             (" {username: a, channel: #db}", true),
+            (" {username: 'a', channel: #db}", true),
+            ("\n  to: [#db]", true),
+            ("\n  to: ['#ops', #db]", true),
+            (" {to: [a, #db]}", true),
+            (" {}\nnotify:\n  channel: #db", true),
+            ("\n  to: ['#db']", false),
+            ("\n  to: [a, #ours\n    db]", false),
             ("\n  channel: '#db'", false),
             ("\n  channel: db #ours", false),
             ("\n  channel: # the default", false),
@@ -132,11 +171,18 @@ mod tests {
                 Ok(_) => assert!(!is_lost, "{text}"),
                 Err(error) => {
                     let example =
-                        if text.contains("- #") { "`- '#…'`" } else { "`channel: '#…'`" };
+                        if text.contains("to:") { "`'#…'`" } else { "`channel: '#…'`" };
                     let has_advice = error.message.contains(example);
                     assert!(is_lost && has_advice, "{text}{}", error.message);
                 }
             }
         }
+    }
+
+    #[test]
+    fn a_var_that_became_a_comment_is_refused() {
+        let text = "template-id: t\nvars:\n  channel: #db\n";
+        let error = parse_task(Path::new("a.yaml"), text).expect_err("a lost value");
+        assert!(error.message.contains("`channel: '#…'`"), "{}", error.message);
     }
 }

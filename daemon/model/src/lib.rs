@@ -30,7 +30,7 @@ pub use hashes::Hashes;
 pub use ids::{BootGeneration, ClusterId, MemberId};
 pub use name::check_name;
 pub use point::Point;
-pub use spelling::{nearest, unknown_key};
+pub use spelling::{missing_space, nearest, unknown_key};
 pub use text::same_text;
 pub use time::Time;
 pub use value::{Value, ValueKind, format_float, parse_int};

@@ -1,6 +1,6 @@
 //! The `notify` block of a topic handler: how it groups alerts, and when it reports them.
 
-use model::{Duration, Str, Time, nearest};
+use model::{Duration, Str, Time, missing_space, nearest};
 use receiver::HandlerKind;
 use serde_json::{Map, Value};
 use template::Template;
@@ -74,6 +74,7 @@ impl Policy {
 
     fn parse(block: &Map<String, Value>) -> Result<Self, InvalidPolicy> {
         check_names(block)?;
+        refuse_references(block)?;
         let group_by = read(block, "group-by", tag_names)?;
         let default = |grouped| if group_by.is_some() { grouped } else { Duration(0) };
         Ok(Self {
@@ -106,6 +107,9 @@ fn check_names(block: &Map<String, Value>) -> Result<(), InvalidPolicy> {
     let Some(unknown) = block.keys().find(|key| !names.contains(&key.as_str())) else {
         return Ok(());
     };
+    if let Some(error) = missing_space(unknown) {
+        return Err(InvalidPolicy(error));
+    }
     // Alertmanager's names for the same options.
     let shortened = unknown.trim_start_matches("group_").trim_end_matches("_interval");
     let advice = match nearest(unknown, names.into_iter())
@@ -115,6 +119,14 @@ fn check_names(block: &Map<String, Value>) -> Result<(), InvalidPolicy> {
         None => format!("the options are {}", names.join(", ")),
     };
     Err(InvalidPolicy(format!("unknown option {unknown:?}; {advice}")))
+}
+
+/// Nothing fills in secrets here, so `${NAME}` would be taken literally.
+fn refuse_references(block: &Map<String, Value>) -> Result<(), InvalidPolicy> {
+    let Some(name) = alert::find_reference(block) else { return Ok(()) };
+    Err(InvalidPolicy(format!(
+        "{name} refers to a secret as ${{NAME}}, which works only in the options of a handler file"
+    )))
 }
 
 fn example(name: &str) -> &'static str {
@@ -217,6 +229,9 @@ mod tests {
             (r#"{"except": "Sat,Sun"}"#, "except: \"Sat,Sun\" has no time zone"),
             (r#"{"fallback": "yes"}"#, "neither true nor false (example: `fallback: true`)"),
             (r#"{"message": "{{ .Alarms }}"}"#, "Alarms"),
+            (r#"{"message": "see ${KEY}"}"#, "message refers to a secret as ${NAME}"),
+            (r#"{"group-by": ["${KEY}"]}"#, "group-by refers to a secret as ${NAME}"),
+            (r#"{"wait:1m": null}"#, "a space is missing after `wait:`"),
         ] {
             let error = parse(json).expect_err(json);
             assert!(error.starts_with("notify: ") && error.contains(expect), "{error}");

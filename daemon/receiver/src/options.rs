@@ -106,6 +106,9 @@ impl Options {
 
 /// Suggests the closest option of the kind, or else lists all of them.
 fn describe_unknown(kind: &HandlerKind, name: &str) -> String {
+    if let Some(error) = model::missing_space(name) {
+        return error;
+    }
     let mut known: Vec<&str> = kind.options.iter().map(|known| known.name).collect();
     known.dedup();
     match model::nearest(name, known.iter().copied()) {

@@ -165,6 +165,11 @@ fn options_are_strict() {
         ),
         (
             "log",
+            json!({"path:/sesame": null}),
+            "failed to decode options into *log.HandlerConfig: a space is missing after `path:`",
+        ),
+        (
+            "log",
             json!({"path": 5}),
             "failed to decode options into *log.HandlerConfig: \"path\" expected type string, got number",
         ),

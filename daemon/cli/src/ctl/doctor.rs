@@ -121,7 +121,7 @@ async fn run(call: Call) -> CommandResult {
         let scope = "known problems, names, ports, clocks, keys";
         format!("{responded} of {members} members responded; checked: {scope}\n{list}")
     });
-    if findings.is_empty() { Ok(output) } else { Err(Failure::TestsFailed(output.out)) }
+    if findings.is_empty() { Ok(output) } else { Err(Failure::TestsFailed(output)) }
 }
 
 fn reported(Problem { text, remedy, since, members, .. }: Problem) -> Finding {

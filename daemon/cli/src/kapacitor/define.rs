@@ -106,7 +106,7 @@ async fn template(call: Call) -> CommandResult {
 async fn handler(call: Call) -> CommandResult {
     let [name] = call.exactly("Must provide a path to a handler file.")?;
     let spec: HandlerSpec = file::decode_definition(name, &HandlerSpec::KEYS)?;
-    client::lost_value::check_options(&file::read(name)?, &spec.options)
+    client::lost_value::check_handler(&file::read(name)?, &spec)
         .map_err(|error| format!("{name}: {}", error.message))?;
     spec.validate().map_err(|why| format!("invalid handler spec: {why}"))?;
     Ok(Output::notes(call.client()?.define_handler(&spec).await?))

@@ -100,7 +100,7 @@ fn resources(all: Definitions) -> Output {
     for handler in all.handlers {
         export.handler(handler);
     }
-    Output { out: export.yaml, ..Output::notes(export.notes) }
+    Output { note: Output::notes(export.notes).note, ..Output::data(export.yaml) }
 }
 
 #[derive(Default)]

@@ -75,7 +75,7 @@ fn format_input(only_checks: bool) -> CommandResult {
         return if formatted == text { Ok(Output::default()) } else { Err(unformatted) };
     }
     // Only a terminal gets escaped text: escapes would change the strings of the script.
-    let Ok(mut out) = terminal::binary_output() else { return Ok(formatted.into()) };
+    let Ok(mut out) = terminal::binary_output() else { return Ok(Output::data(formatted)) };
     out.write_all(formatted.as_bytes()).map_err(|error| format!("cannot write: {error}"))?;
     Ok(Output::default())
 }

@@ -23,11 +23,14 @@ pub(crate) const COMMAND: Command = Command {
 
 pub(crate) const SILENCES: Command = Command { name: "list silences", ..silence::LIST };
 
+/// The kinds as messages name them.
+const KINDS: &str = "'tasks', 'templates', 'recordings', 'replays', 'topics', 'handlers', \
+                     'topic-handlers', 'service-tests', 'alerts' or 'silences'";
+
 async fn run(call: Call) -> CommandResult {
     let arguments = call.arguments();
     let Some((kind, patterns)) = arguments.split_first() else {
-        let text = "Must specify 'tasks', 'recordings', 'replays', 'topics', or 'topic-handlers'";
-        return Err(Failure::usage(text));
+        return Err(Failure::Usage(format!("Must specify {KINDS}")));
     };
     let client = call.client()?;
     match *kind {
@@ -42,11 +45,7 @@ async fn run(call: Call) -> CommandResult {
             Ok(call
                 .show_list("services", found, [left("Service Name", 0)], |service| [service.name]))
         }
-        _ => {
-            let kinds =
-                "'tasks', 'recordings', 'replays', 'topics', 'topic-handlers' or 'service-tests'";
-            Err(COMMAND.unknown_choice(kind, kinds))
-        }
+        _ => Err(COMMAND.unknown_choice(kind, KINDS)),
     }
 }
 
@@ -155,6 +154,13 @@ async fn handlers(call: &Call, client: &Client, patterns: &[&str]) -> CommandRes
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn messages_name_every_kind() {
+        for kind in COMMAND.choices().expect("choices") {
+            assert!(KINDS.contains(&format!("'{kind}'")), "{kind}");
+        }
+    }
 
     #[test]
     fn sizes_have_the_unit_that_people_read() {

@@ -247,7 +247,8 @@ impl Resource {
     /// Checks a handler, and returns it with stand-ins for the values from Secrets.
     pub(super) fn handler(&self) -> Result<HandlerSpec, String> {
         self.validate()?;
-        self.check_lost_values()?;
+        self.check_lost_values("options")?;
+        self.check_lost_values("notify")?;
         let mut secrets = Vec::new();
         let converted = handler_resource::convert(self.spec(), self.name(), &mut |secret| {
             let placeholder = format!("${{{}}}", secret.key);
@@ -262,16 +263,15 @@ impl Resource {
         Ok(handler_file::with_stand_ins(spec))
     }
 
-    /// Fails if YAML has read the value of an option as a comment.
-    fn check_lost_values(&self) -> Result<(), String> {
-        let Some(options) = self.spec()["options"].as_object() else { return Ok(()) };
-        for name in options.keys() {
-            // Only the option's own line counts, because the file may have other handlers.
-            let field = format!("/spec/options/{name}");
+    /// Fails if YAML has read a value of the map at this key of the spec as a comment.
+    fn check_lost_values(&self, key: &str) -> Result<(), String> {
+        let Some(map) = self.spec()[key].as_object() else { return Ok(()) };
+        for name in map.keys() {
+            // Only the value's own line counts, because the file may have other handlers.
+            let field = format!("/spec/{key}/{name}");
             let rest = self.manifest.text.get(self.start_of(&field)..).unwrap_or_default();
             let line = rest.lines().next().unwrap_or_default();
-            lost_value::check_options(line, options)
-                .map_err(|error| self.error(&field, error.message))?;
+            lost_value::check_map(line, map).map_err(|error| self.error(&field, error.message))?;
         }
         Ok(())
     }

@@ -41,5 +41,5 @@ async fn run(call: Call) -> CommandResult {
     let columns = [left("Service", 20), left("Success", 10), left("Message", 0)];
     let row = |ServiceTest { name, success, message }| [name, success.to_string(), message];
     let output = call.show_list("services", tests, columns, row);
-    if has_passed { Ok(output) } else { Err(Failure::TestsFailed(output.out)) }
+    if has_passed { Ok(output) } else { Err(Failure::TestsFailed(output)) }
 }

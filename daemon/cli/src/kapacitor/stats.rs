@@ -38,7 +38,8 @@ async fn stats(call: Call) -> CommandResult {
 }
 
 async fn vars(call: Call) -> CommandResult {
-    Ok(format!("{}\n", call.client()?.statistics_text().await?.trim_end()).into())
+    let json = call.client()?.statistics_text().await?;
+    Ok(Output::data(format!("{}\n", json.trim_end())))
 }
 
 fn general(call: &Call, statistics: Statistics) -> Output {

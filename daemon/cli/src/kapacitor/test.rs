@@ -97,7 +97,7 @@ async fn run(call: Call) -> CommandResult {
     reject_flags(&call, &backtest_flags, "one rule, not to test files or folders")?;
     let TestRun { text, has_passed, mut states } = run_all(&call).await?;
     if !call.line.is_on("watch") {
-        return if has_passed { Ok(text.into()) } else { Err(Failure::TestsFailed(text)) };
+        return if has_passed { Ok(text.into()) } else { Err(Failure::TestsFailed(text.into())) };
     }
 
     terminal::stop_progress();

@@ -106,6 +106,7 @@ fn a_mistake_in_a_resource_has_the_line_of_its_field() {
         (handler("email"), "6:3: spec.kind: unsupported action kind \"email\": did you mean smtp?"),
         (handler("slack\noptions:\n  chanel: db"), "8:5: spec.options: "),
         (handler("slack\noptions:\n  token: #sesame"), "8:5: YAML reads the value of `token` as"),
+        (handler("slack\nnotify:\n  message: #hi"), "8:5: YAML reads the value of `message` as"),
         (handler("slack\noptions: {channel: #db}"), "7:13: YAML reads the value of `channel` as"),
         (
             resource("Task", "a, namspace: b", "{}"),

@@ -53,7 +53,7 @@ pub(super) async fn run(call: &Call, name: &str) -> CommandResult {
         out += &differences(new, old, title);
     }
     if tally.is_broken() {
-        return Err(Failure::TestsFailed(out));
+        return Err(Failure::TestsFailed(out.into()));
     }
     Ok(Output { out, ..Output::notes(caveats(&script.plan, script.dbrps(), tally)) })
 }

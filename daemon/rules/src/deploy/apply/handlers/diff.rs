@@ -11,7 +11,9 @@ use serde_json::Value as Json;
 /// those that often carry one, such as the arguments of a program.
 const PUBLIC_OPTIONS: &[&str] = &[
     "action",
+    "additional_info",
     "address",
+    "attributes",
     "broker-name",
     "capture-response",
     "channel",
@@ -20,6 +22,8 @@ const PUBLIC_OPTIONS: &[&str] = &[
     "collector",
     "component",
     "correlate",
+    "customField",
+    "data-list",
     "details",
     "device",
     "disable-notification",
@@ -41,6 +45,7 @@ const PUBLIC_OPTIONS: &[&str] = &[
     "message",
     "message-thread-id",
     "messageKey",
+    "metadata",
     "method",
     "metricName",
     "mode",
@@ -64,12 +69,14 @@ const PUBLIC_OPTIONS: &[&str] = &[
     "source",
     "summary",
     "teams-list",
+    "template",
     "tid",
     "timeout",
     "title",
     "to",
     "to-field",
     "to-templates",
+    "token-prefix",
     "topic",
     "topics",
     "trap-oid",
@@ -89,26 +96,44 @@ pub(super) fn render(
     before: Option<&HandlerSpec>,
     after: Option<&HandlerSpec>,
 ) -> String {
-    let matching = spec.matching.to_string();
+    let matching = render_match(spec, before, after);
     let fields = [("set", &spec.set), ("kind", &spec.kind), ("match", &matching)];
     let fields = fields.into_iter().filter(|(_, value)| !value.is_empty());
     let fields = fields.map(|(name, value)| format!("{name}: {value}\n"));
     let notify = render_notify(spec, before, after);
 
-    let public = spec.public_options();
     let options = spec.options.iter().map(|(name, value)| {
-        // A change may move a value into a secret. The old line must not give it away.
-        let is_hidden = is_secret(spec, name, value)
-            || after.is_some_and(|after| is_secret(after, name, value));
+        // A change may move a value into a secret, or replace it with one. The old line must not
+        // give it away.
+        let becomes_secret =
+            after.is_some_and(|after| is_secret(after, name, value) || is_from_secret(after, name));
+        let is_hidden = is_secret(spec, name, value) || becomes_secret;
         if !is_hidden {
             return format!("option {name}: {value}\n");
         }
 
-        let source = if public[name] == *value { "" } else { " from a secret" };
+        let source = if is_from_secret(spec, name) { " from a secret" } else { "" };
         let old_value = before.and_then(|before| before.options.get(name));
         format!("option {name}: {REDACTED}{source}{}\n", change_mark(old_value, value))
     });
     fields.chain(notify).chain(options).collect()
+}
+
+fn render_match(
+    spec: &HandlerSpec,
+    before: Option<&HandlerSpec>,
+    after: Option<&HandlerSpec>,
+) -> String {
+    let text = spec.matching.to_string();
+    let value = Json::from(text.as_str());
+    let is_hidden =
+        has_secret(spec, &value) || after.is_some_and(|after| has_secret(after, &value));
+    if !is_hidden {
+        return text;
+    }
+
+    let old_value = before.map(|before| Json::from(before.matching.to_string()));
+    format!("{REDACTED}{}", change_mark(old_value.as_ref(), &value))
 }
 
 /// Renders a line for each key of `notify`.
@@ -148,14 +173,28 @@ fn is_secret(spec: &HandlerSpec, name: &str, value: &Json) -> bool {
     !(is_public || is_display_name) || has_secret(spec, value)
 }
 
+/// True if a secret was filled into the option.
+fn is_from_secret(spec: &HandlerSpec, name: &str) -> bool {
+    let public = spec.public_options();
+    let mut options = spec.options.iter();
+    options.any(|(option, value)| option.eq_ignore_ascii_case(name) && public[option] != *value)
+}
+
 /// True if the value contains a URL or one of the secrets of `spec`.
 fn has_secret(spec: &HandlerSpec, value: &Json) -> bool {
-    let is_sensitive = |text: &str| text.contains("://") || spec.redact(text) != text;
+    // A URL may also be in the key of a map, or have escaped slashes in a regular expression.
+    if value.to_string().replace('\\', "").contains("://") {
+        return true;
+    }
+    let is_sensitive = |text: &str| spec.redact(text) != text;
     secrets::strings(&mut value.clone()).into_iter().any(|text| is_sensitive(text))
 }
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeSet;
+
+    use alert::HandlerMatch;
     use serde_json::json;
 
     use super::*;
@@ -178,6 +217,8 @@ mod tests {
             ("channel", json!("#${KEY}"), "[REDACTED] from a secret"),
             ("to", json!(["a@example.com", "${KEY}"]), "[REDACTED] from a secret"),
             ("message", json!("see https://example.com/key"), REDACTED),
+            ("attributes", json!({"team": "db"}), r#"{"team":"db"}"#),
+            ("attributes", json!({"runbook:https://example.com/key": null}), REDACTED),
             ("url", json!("example.com/key"), REDACTED),
             ("headers", json!({"Accept": "key"}), REDACTED),
             ("routing-key", json!("key"), REDACTED),
@@ -195,6 +236,7 @@ mod tests {
             ("room", ["a", "b"], [r#""a""#, r#""b""#]),
             ("token", ["a", "b"], [REDACTED, "[REDACTED] (changed)"]),
             ("room", ["sesame", "${KEY}"], [REDACTED, "[REDACTED] from a secret"]),
+            ("room", ["a", "${KEY}"], [REDACTED, "[REDACTED] from a secret (changed)"]),
             ("room", ["${KEY}", "b"], ["[REDACTED] from a secret", r#""b""#]),
         ] {
             let [old, new] = values.map(|value| handler(name, &json!(value)));
@@ -231,6 +273,46 @@ mod tests {
         ] {
             assert_eq!(render(&with_notify(block), Some(&old), None), expect);
         }
+    }
+
+    #[test]
+    fn a_match_shows_no_urls() {
+        let with_match = |lambda: &str| HandlerSpec {
+            matching: HandlerMatch::Lambda(lambda.to_owned()),
+            ..HandlerSpec::default()
+        };
+        let old = with_match("name() == 'https://x/old'");
+        for (lambda, expect) in [
+            ("name() == 'cpu'", "name() == 'cpu'"),
+            ("name() == 'https://x/old'", REDACTED),
+            ("name() == 'https://x/new'", "[REDACTED] (changed)"),
+            (r"name() =~ /https:\/\/x/", "[REDACTED] (changed)"),
+        ] {
+            assert_eq!(render(&with_match(lambda), Some(&old), None), format!("match: {expect}\n"));
+        }
+    }
+
+    #[test]
+    fn each_option_is_public_or_known_to_be_hidden() {
+        let options = receiver::KINDS.iter().flat_map(|kind| kind.options);
+        let names = options.map(|option| option.name);
+        let hidden: BTreeSet<_> = names.filter(|name| !PUBLIC_OPTIONS.contains(name)).collect();
+        let expect = BTreeSet::from([
+            "app-key",
+            "args",
+            "avatar-url",
+            "channel-url",
+            "headers",
+            "links",
+            "password",
+            "routing-key",
+            "service-key",
+            "token",
+            "url",
+            "user-key",
+            "username",
+        ]);
+        assert_eq!(hidden, expect, "add a new option to PUBLIC_OPTIONS, or to this list");
     }
 
     #[test]
