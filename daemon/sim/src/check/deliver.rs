@@ -1,6 +1,9 @@
 //! Finds the events that were stored but never arrived, or that arrived twice or out of order.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
+
+use model::Str;
 
 use super::RECOVERY;
 use super::case::{Case, Deviation};
@@ -20,12 +23,12 @@ pub(super) fn cases(observed: &Observed) -> Vec<Case> {
     for queue in queues.values_mut() {
         queue.sort();
         for (&(previous, _, before), &(arrival, first, name)) in queue.iter().zip(&queue[1..]) {
-            let is_no_news = name.level == before.level && !observed.is_expected(name);
+            let repeats_level = name.level == before.level && !observed.is_expected(name);
             // The time of an event from a clock that is ahead says nothing about its order.
             let is_overtaken = name.at < before.at && before.time() <= previous.0;
             let (deviation, earlier) = if arrival != first {
                 (Deviation::Twice, first)
-            } else if is_no_news {
+            } else if repeats_level {
                 (Deviation::Twice, previous)
             } else if is_overtaken && observed.is_expected(before) {
                 (Deviation::Order, previous)
@@ -57,5 +60,16 @@ fn lost(observed: &Observed, name: &EventName, event: &EventHistory) -> Option<C
             other >= name || history.raised > event.raised || is_same_change
         })
     };
-    (!event.handlers.iter().all(has_got)).then(|| Case::new(Deviation::Lost, name, stored))
+    let is_done = |handler| has_got(handler) || is_no_news(observed, name, handler, stored);
+    (!event.handlers.iter().all(is_done)).then(|| Case::new(Deviation::Lost, name, stored))
+}
+
+/// True if the data gives no reason for an event, and the receiver already has its level. Its
+/// arrival would count as a duplicate, so its absence is no loss.
+fn is_no_news(observed: &Observed, name: &EventName, handler: &Str, stored: Duration) -> bool {
+    let arrivals = observed.events_with_id(name).flat_map(|(other, event)| {
+        event.arrivals.get(handler).into_iter().flatten().map(|(at, _)| (*at, other.level))
+    });
+    let last = arrivals.filter(|(at, _)| *at <= stored).max();
+    !observed.is_expected(name) && last.is_some_and(|(_, level)| level == name.level)
 }

@@ -67,6 +67,21 @@ fn a_point_may_count_at_any_moment_from_its_time_to_its_last_arrival() {
 }
 
 #[test]
+fn a_stored_page_is_lost_unless_the_receiver_already_has_its_level() {
+    for (pages, is_lost) in [(&[][..], true), (&[(40, Critical)], false)] {
+        let mut world = world_with_beats(&[], pages, 0..0);
+        let end = 60 * SECOND;
+        let name = EventName::critical(DEADMAN_TOPIC, "t0-h0", true_time(end).0);
+        let event = world.observed.event(&name);
+        event.raised = Some((end, 0));
+        event.accepted = Some((end, 0));
+        event.handlers.push("h".into());
+        event.intervals.insert(end);
+        assert_eq!(violated(&mut world).contains(&"lost"), is_lost, "{pages:?}");
+    }
+}
+
+#[test]
 fn downtime_may_delay_a_page_but_not_cause_one() {
     for (end, wanted) in [(30, &["false"][..]), (40, &[]), (60, &[]), (70, &["late"])] {
         let mut world = world_with_beats(&[], &[(end, Critical)], 22..35);
