@@ -18,7 +18,7 @@ pub(crate) const CALM: Duration = Duration::from_secs(10);
 /// Nothing is awaited for longer: a late write, a slow comparison, or the state of a member that
 /// answers. It is also the time for which InfluxDB tries to send a write.
 pub const MAX_WAIT: Duration = Duration::from_secs(30);
-/// Writes are remembered for this long. Members go on comparing for as long after their last one.
+/// Writes stay in the log for this long. Members go on comparing for as long after their last one.
 pub const RETENTION: Duration = Duration::from_mins(1);
 /// After a stall or an absence, the writes that were delayed arrive within this time.
 pub(crate) const ARRIVAL_TIME: Duration = Duration::from_millis(500);

@@ -186,7 +186,9 @@ impl WriteLog {
 
     fn expire(&mut self, now: Instant) {
         self.own.expire(now, self.max_writes);
-        self.known.expire(now - RETENTION, self.max_writes);
+        // Another member may have got a write late, and keeps it in its log for that much longer.
+        // If this one had forgotten the write by then, it would take it for a missed one.
+        self.known.expire(now - RETENTION - MAX_WAIT - GRACE, self.max_writes);
     }
 
     /// Returns the comparisons to start. An idle member starts none.

@@ -2,7 +2,7 @@
 
 use rpc::WriteKind;
 
-use super::{Cluster, Host, SECOND, STEP, dbrp};
+use super::{Cluster, Host, SECOND, STEP, dbrp, id};
 use crate::*;
 
 #[test]
@@ -16,6 +16,24 @@ fn a_write_that_a_copy_includes_is_skipped_however_late_it_comes() {
         (cluster.sums(), cluster.copies(), cluster.raised),
         (vec![36; 2], vec![1, 0], vec![])
     );
+}
+
+#[test]
+fn a_member_remembers_a_write_for_as_long_as_another_one_may_report_it() {
+    for (late, read_in) in [(0, 60), (20, 75), (30, 90)] {
+        let second = |n| Instant::START + n * SECOND;
+        let mut here = WriteLog::new(0);
+        let mut there = WriteLog::new(1);
+        here.add(second(0), &dbrp(), WriteKind::Cluster, 7);
+        there.add(second(late), &dbrp(), WriteKind::Cluster, 7);
+
+        // The other member returns. Its last tick was a moment ago.
+        let now = second(read_in) + STEP;
+        there.tick(now - 2 * STEP);
+        here.tick(now);
+        here.merge(now, id(1), &there.page(now, None, usize::MAX), |_| false);
+        assert_eq!(here.overdue(&dbrp(), Instant::START).count(), 0, "{late} s late");
+    }
 }
 
 #[test]
