@@ -17,7 +17,8 @@ const SHORT_UNTIL: f64 = 0.6;
 /// The time constant of the averages.
 const AVERAGED_OVER: Duration = Duration::from_secs(10);
 
-/// A task that takes less than this part of a core is no cause of a shortage, and is not named.
+/// A task that takes less than this part of what it could get is no cause of a shortage, and is not
+/// named.
 const NOTABLE_TASK: f64 = 0.05;
 
 /// A busy thread is put down to one task if that takes this part of a core, and to the host if the
@@ -112,8 +113,9 @@ impl CpuWatch {
         }
 
         let process_cores = self.process.used * now.allowed_cores;
-        let heaviest =
-            |load: &Load| load.heaviest.clone().filter(|(_, cores)| *cores >= NOTABLE_TASK);
+        // A task can get one core, or less in a container with a low limit.
+        let notable = NOTABLE_TASK * now.allowed_cores.min(1.0);
+        let heaviest = |load: &Load| load.heaviest.clone().filter(|(_, cores)| *cores >= notable);
         if self.process.is_short {
             return Some(Shortage {
                 limit: Limit::Process(now.allowed_cores),
@@ -160,11 +162,15 @@ mod tests {
     /// A phase has a number of samples, the seconds between them, the cores that the process uses
     /// of its two, and how busy the first worker is. Returns the text at the end.
     fn after(phases: &[(usize, u64, f64, f64)]) -> Option<String> {
-        with_tasks([0.3, 0.5], phases).map(|shortage| shortage.to_string())
+        with_tasks(2.0, [0.3, 0.5], phases).map(|shortage| shortage.to_string())
     }
 
     /// `tasks` are the cores that the heaviest task of each worker takes.
-    fn with_tasks(tasks: [f64; 2], phases: &[(usize, u64, f64, f64)]) -> Option<Shortage> {
+    fn with_tasks(
+        allowed_cores: f64,
+        tasks: [f64; 2],
+        phases: &[(usize, u64, f64, f64)],
+    ) -> Option<Shortage> {
         let mut watch = CpuWatch::default();
         let mut at = Duration::ZERO;
         let mut used = Duration::ZERO;
@@ -178,7 +184,7 @@ mod tests {
                 let first = Load { idle, heaviest: Some(("a".into(), tasks[0])) };
                 let second = Load { idle: at / 2, heaviest: Some(("b".into(), tasks[1])) };
                 let workers = vec![first, second];
-                shortage = watch.add(Sample { at, used, allowed_cores: 2.0, workers });
+                shortage = watch.add(Sample { at, used, allowed_cores, workers });
             }
         }
         shortage
@@ -193,9 +199,21 @@ mod tests {
             (0.002, 1.0, "spread the tasks"),
             (0.002, 1.9, "spread the tasks"),
         ] {
-            let shortage = with_tasks([task, 0.0], &[(90, 1, process, 1.0)]).expect("a shortage");
+            let shortage = with_tasks(2.0, [task, 0.0], &[(90, 1, process, 1.0)]);
+            let shortage = shortage.expect("a shortage");
             assert!(shortage.remedy().contains(remedy), "{task} {process}: {}", shortage.remedy());
             assert_eq!(shortage.to_string().contains("task a"), task > 0.1, "{shortage}");
+        }
+    }
+
+    #[test]
+    fn a_task_is_measured_against_what_it_can_get() {
+        for (allowed, task, is_named) in
+            [(0.05, 0.03, true), (0.05, 0.002, false), (16.0, 0.2, true), (16.0, 0.03, false)]
+        {
+            let shortage = with_tasks(allowed, [task, 0.0], &[(90, 1, allowed, 1.0)]);
+            let text = shortage.expect("a shortage").to_string();
+            assert_eq!(text.contains("task a"), is_named, "{task} of {allowed}: {text}");
         }
     }
 
