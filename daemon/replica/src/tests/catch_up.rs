@@ -1,6 +1,7 @@
 //! A single member whose InfluxDB has all points. Whatever happens to it, it must send what an
 //! undisturbed one sends.
 
+mod deadman;
 mod polling;
 
 use std::cell::RefCell;
@@ -312,83 +313,6 @@ fn nor_does_it_for_a_host_whose_clock_is_wrong() {
 }
 
 #[test]
-fn a_deadman_does_not_take_the_first_seconds_of_a_gap_for_silence() {
-    for unnoticed in [4, 8, 14] {
-        let mut lab = Lab::new("|where(lambda: \"host\" == 'a')|deadman(0.0, 5s)");
-        lab.start(None);
-        lab.run_until(20);
-
-        // Probes find nothing newer until the hosts collect again.
-        lab.fault = Some(Fault::Block);
-        for _ in 0..unnoticed {
-            lab.known = usize::MAX;
-            lab.run_until(lab.second + 1);
-        }
-        lab.known = 0;
-        lab.run_until(60);
-        lab.fault = None;
-        assert_eq!(lab.finish(), [""; 0], "{unnoticed} s");
-    }
-}
-
-#[test]
-fn the_backlog_of_a_writer_defers_the_alert_of_a_deadman_but_does_not_end_it() {
-    for (copy_in, expect) in [(None, "210"), (Some(203), "220"), (Some(213), "210")] {
-        let mut lab = Lab::new("|where(lambda: \"host\" == 'a')|deadman(0.0, 10s)");
-        lab.way = WriteKind::Cluster;
-        lab.start(None);
-        lab.suffer(Fault::Stop);
-
-        // The task has read the host's points up to second 190. Only other hosts go on.
-        let copy = lab.stored.last().cloned().expect("a point");
-        for second in 191..240 {
-            let now = Instant::START + Duration::from_secs(second);
-            let write = lab.log.add(now, &dbrp(), lab.way, second);
-            let points = (copy_in == Some(second)).then(|| copy.clone()).into_iter().collect();
-            lab.replica.as_mut().expect("it runs").handle_points(Points {
-                write,
-                points,
-                bytes: 0,
-            });
-            lab.work(at(now));
-        }
-        assert_eq!(lab.sent, [format!("host=a {expect} CRITICAL")], "{copy_in:?}");
-    }
-}
-
-#[test]
-fn in_a_gap_a_deadman_counts_the_points_that_were_stored_since_the_last_read() {
-    let mut lab = Lab::new("|where(lambda: \"host\" == 'b')|deadman(0.0, 10s)");
-    lab.start(None);
-    lab.fault = Some(Fault::Block);
-    for second in (9..100).step_by(10) {
-        // All hosts collect at the same time, so probes find nothing newer for the rest of an
-        // interval. This host flushes just before its end.
-        lab.run_until(second - 8);
-        lab.known = 0;
-        lab.run_until(second - 4);
-        while lab.second < second {
-            lab.known = usize::MAX;
-            lab.run_until(lab.second + 1);
-        }
-        lab.known = usize::MAX;
-
-        let (database, policy) = &dbrp();
-        let interner = &mut Interner::new();
-        let points = line_protocol::parse(
-            b"m,host=b v=1i",
-            lab.now().wall,
-            Precision::Nanos,
-            interner,
-            database,
-            policy,
-        );
-        lab.stored.extend(points.expect("valid"));
-    }
-    assert_eq!(lab.finish(), ["host=b 110 CRITICAL"]);
-}
-
-#[test]
 fn a_state_is_not_served_while_it_lacks_the_points_of_a_gap() {
     let mut lab = Lab::new(RULES[3]);
     lab.start(None);
@@ -420,7 +344,7 @@ fn a_gap_that_cannot_be_read_is_reported_and_the_task_goes_on() {
 }
 
 #[test]
-fn a_new_task_sends_the_alerts_that_are_on_and_then_goes_on_like_an_old_one() {
+fn a_new_task_sends_the_firing_alerts_and_then_goes_on_like_an_old_one() {
     for (rule, start, on) in [
         (RULES[0], 132, ["host=a 130 CRITICAL"].as_slice()),
         (RULES[1], 132, &["host=a 125 CRITICAL"]),
@@ -552,41 +476,6 @@ fn a_write_that_overtakes_a_requested_probe_ends_no_gap() {
         log.add(start + Duration::from_millis(59_500), &dbrp(), WriteKind::Subscription, minute);
     }
     assert_eq!(log.gap_began(&[dbrp()]), None);
-}
-
-#[test]
-fn a_timer_that_may_report_silence_waits_for_the_next_write_or_for_15_s_without_any() {
-    let deadman = "|deadman(0.0, 10s)";
-    let barrier = "|barrier().idle(13s)|alert().crit(lambda: FALSE)";
-    // The host's last point comes in second 143, and the database's last write as given.
-    for (rule, last_write, is_probed, sent_in) in [
-        (deadman, 193, false, Some(163)),
-        (deadman, 153, true, Some(168)),
-        (deadman, 143, true, Some(160)),
-        (barrier, 193, false, None),
-    ] {
-        let mut lab = Lab::new(rule);
-        lab.start(None);
-        lab.run_until(1);
-        let mut first_sent = None;
-        for second in 2..200 {
-            let now = Instant::START + Duration::from_secs(second);
-            if second % 10 == 3 && second <= last_write {
-                let write = lab.log.add(now, &dbrp(), WriteKind::Subscription, second);
-                let count = usize::from(second <= 143);
-                let point = Point { time: at(now).wall, ..Point::clone(&lab.stored[0]) };
-                let points = Points { write, points: [Arc::new(point)][..count].into(), bytes: 0 };
-                lab.replica.as_mut().expect("it runs").handle_points(points);
-            }
-            if second == 100 {
-                lab.probes = 0;
-            }
-            lab.probe(now);
-            lab.work(at(now));
-            first_sent = first_sent.or(lab.sent.first().map(|_| second));
-        }
-        assert_eq!((lab.probes > 0, first_sent), (is_probed, sent_in), "{rule}, {last_write}");
-    }
 }
 
 #[test]

@@ -26,7 +26,7 @@ use host::system::panics::{self, Panic};
 pub use log::log_entry;
 use member::Input;
 use model::{MemberId, Str};
-use replica::{Cause, Output, Points, StateOffer, Stop};
+use replica::{Points, StateOffer, Stop};
 use rpc::{LogPosition, StateReply, StateRequest};
 pub use running::{Need, Remains, RunningTask, StartSupplier, Supply};
 use tokio::sync::oneshot;
@@ -36,7 +36,6 @@ use self::account::{Round, Stopwatch};
 use self::job_queue::{JobQueue, REST, UrgentInbox};
 use self::turns::Reader;
 use super::udf::Agent;
-use crate::cause_log::log_cause;
 use crate::input::ingest::Inbox;
 use crate::input::loopback::LoopbackPoints;
 use crate::input::task_queue::TaskQueue;
@@ -44,9 +43,6 @@ use crate::input::write_log::SharedLog;
 
 /// A task may run out of turn for this long to finish a write, so that it can be copied.
 const FINISH_WRITE: Duration = Duration::from_millis(10);
-
-/// Gaps of a task that are closer to each other than this are reported as one.
-const SAME_GAP: model::Duration = model::Duration::from_secs(300);
 
 /// A wake-up time that moves by less than this stays as it is.
 const TIMEOUT_PRECISION: Duration = Duration::from_millis(1);
@@ -560,46 +556,6 @@ impl Loop {
         if let Some(done) = done {
             let _ = done.send(remains.unwrap_or(Remains::Nothing));
         }
-    }
-}
-
-impl RunningTask {
-    /// Carries out an output that concerns the task as a whole. Returns it if it is the effect of a
-    /// node.
-    fn carry_out(&mut self, output: Output, host: &dyn Host) -> Option<Effect> {
-        match output {
-            Output::Ask(ask) => self.need(Need::Ask(ask)),
-            Output::Load => self.need(Need::Load),
-            Output::Read(read) => self.need(Need::Read(read)),
-            Output::Probe => host.log().write().request_probe(&self.replica.spec().settings.dbrps),
-            Output::StartPolling => {
-                for dbrp in self.replica.spec().settings.dbrps.iter() {
-                    host.log().write().start_polling(dbrp);
-                }
-            }
-            Output::Gap(gap) => {
-                let from = gap.from;
-                let until = gap.until;
-                let why = &gap.why;
-                let text = "the task goes on without some points";
-                log_cause!(warn, format!("{text}: {why}"), service = "tasks", task = %self.id(), %from, %until, why, "{text}");
-                let earlier =
-                    self.gap.take().filter(|earlier| from.since(earlier.until) < SAME_GAP);
-                let from = earlier.map_or(from, |earlier| earlier.from.min(from));
-                self.gap = Some(Box::new(replica::Gap { from, ..gap }));
-            }
-            Output::Tell(input) => host.tell(input),
-            Output::Copied => host.copied(self),
-            Output::FellBehind(cause @ Cause::Gap(_)) => {
-                tracing::debug!(service = "tasks", task = %self.id(), %cause, "the task is behind");
-            }
-            Output::FellBehind(cause) => {
-                let text = "the task is behind, and waits for the state of another member";
-                log_cause!(warn, cause.to_string(), service = "tasks", task = %self.id(), %cause, "{text}");
-            }
-            Output::Effect(effect) => return Some(effect),
-        }
-        None
     }
 }
 

@@ -4,20 +4,25 @@ use std::cell::Cell;
 use std::sync::Arc;
 use std::time::Duration;
 
-use engine::{Snapshot, Task, TaskKey};
+use engine::{Effect, Snapshot, Task, TaskKey};
 use futures::channel::mpsc;
 use model::Str;
-use replica::{Ask, Gap, Read, Replica, Response, Slice, State, Stop};
+use replica::{Ask, Cause, Gap, Output, Read, Replica, Response, Slice, State, Stop};
 use tokio::sync::oneshot;
 use tokio::task::JoinSet;
 
+use super::Host;
 use super::account::Account;
 use super::turns::Reader;
+use crate::cause_log::log_cause;
 use crate::cluster::member_handle::QueuedEvents;
 use crate::input::task_queue::TaskQueue;
 use crate::runner::udf::Agent;
 
-/// Something that a quiet task needs, and that takes I/O.
+/// Gaps of a task that are closer to each other than this are reported as one.
+const SAME_GAP: model::Duration = model::Duration::from_secs(300);
+
+/// Something that a task needs in order to become live, and that takes I/O.
 pub enum Need {
     Ask(Ask),
     Load,
@@ -69,7 +74,7 @@ pub struct RunningTask {
     pub account: Account,
     pub(super) readers: Vec<Reader>,
     start_supplier: StartSupplier,
-    /// It runs only while the task is quiet, to save memory.
+    /// It runs only while the task is not live, to save memory.
     pub(super) supplier: Option<Box<Supplier>>,
     /// Distinguishes the requests of successive states.
     pub(super) run: u64,
@@ -123,5 +128,43 @@ impl RunningTask {
 
     pub fn task(&self) -> &Task {
         self.replica.task()
+    }
+
+    /// Carries out an output that concerns the task as a whole. Returns it if it is the effect of a
+    /// node.
+    pub(super) fn carry_out(&mut self, output: Output, host: &dyn Host) -> Option<Effect> {
+        match output {
+            Output::Ask(ask) => self.need(Need::Ask(ask)),
+            Output::Load => self.need(Need::Load),
+            Output::Read(read) => self.need(Need::Read(read)),
+            Output::Probe => host.log().write().request_probe(&self.replica.spec().settings.dbrps),
+            Output::StartPolling => {
+                for dbrp in self.replica.spec().settings.dbrps.iter() {
+                    host.log().write().start_polling(dbrp);
+                }
+            }
+            Output::Gap(gap) => {
+                let from = gap.from;
+                let until = gap.until;
+                let why = &gap.why;
+                let text = "the task goes on without some points";
+                log_cause!(warn, format!("{text}: {why}"), service = "tasks", task = %self.id(), %from, %until, why, "{text}");
+                let earlier =
+                    self.gap.take().filter(|earlier| from.since(earlier.until) < SAME_GAP);
+                let from = earlier.map_or(from, |earlier| earlier.from.min(from));
+                self.gap = Some(Box::new(Gap { from, ..gap }));
+            }
+            Output::Tell(input) => host.tell(input),
+            Output::Copied => host.copied(self),
+            Output::FellBehind(cause @ Cause::Gap(_)) => {
+                tracing::debug!(service = "tasks", task = %self.id(), %cause, "the task is behind");
+            }
+            Output::FellBehind(cause) => {
+                let text = "the task is behind, and waits for the state of another member";
+                log_cause!(warn, cause.to_string(), service = "tasks", task = %self.id(), %cause, "{text}");
+            }
+            Output::Effect(effect) => return Some(effect),
+        }
+        None
     }
 }
