@@ -112,7 +112,7 @@ struct ProblemList {
     /// The keys of the problems in `own` that are reported without a delay.
     finals: BTreeSet<(usize, String)>,
     delivered: BTreeMap<String, Time>,
-    /// The enabled tasks that are stopped or quiet on this member, and since when.
+    /// The enabled tasks that are stopped or not live on this member, and since when.
     halted: BTreeMap<Str, Time>,
     /// See [`Report::has_data`].
     has_data: bool,

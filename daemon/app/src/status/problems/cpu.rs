@@ -39,7 +39,7 @@ pub(super) struct Shortage {
     used: f64,
     /// The cores that the whole process uses.
     process_cores: f64,
-    /// See [`Load::heaviest`]. It takes at least [`NOTABLE_TASK`].
+    /// See [`Load::heaviest`]; `None` if no task is [notable](NOTABLE_TASK).
     heaviest: Option<(Str, f64)>,
 }
 

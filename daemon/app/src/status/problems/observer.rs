@@ -96,7 +96,7 @@ struct TaskFacts {
     /// True if any task has had data.
     has_data: bool,
     /// The tasks that are starting, behind or catching up.
-    quiet: Vec<Str>,
+    not_live: Vec<Str>,
     failing: Vec<(Str, engine::Failure)>,
     lagging: BTreeMap<replica::Cause, Vec<Str>>,
     gaps: Vec<(Str, replica::Gap)>,
@@ -302,7 +302,7 @@ impl Observer {
         let now = clock::now();
         let TaskFacts {
             has_data,
-            quiet,
+            not_live,
             failing: failing_tasks,
             lagging: lagging_tasks,
             gaps,
@@ -353,7 +353,7 @@ impl Observer {
             found.flat_map(|(kind, all)| all.into_iter().map(move |symptom| (kind, symptom)));
         self.problems.lock().update(now, found);
         let stopped = app.tasks.stopped().into_iter().map(|(id, _)| id.into());
-        self.problems.lock().set_halted(stopped.chain(quiet));
+        self.problems.lock().set_halted(stopped.chain(not_live));
         app.tasks.set_problems(self.problems.by_task());
 
         // All members find problems, but only the first one for their topic raises the alerts.
@@ -398,7 +398,7 @@ impl Observer {
         for (id, (has_data, is_halted, symptoms)) in seen {
             facts.has_data |= has_data;
             if is_halted {
-                facts.quiet.push(id.clone());
+                facts.not_live.push(id.clone());
             }
 
             let Some(symptoms) = symptoms else { continue };
