@@ -140,7 +140,11 @@ impl Replica {
 
         self.outputs.push_back(Output::Copied);
         self.confirm(Confirmation::Replaced);
+
+        // The source's timers may be waiting for a write or a probe. They must fire with the same
+        // times here, or the members would raise different events.
         self.move_clock_to_inbox(asked);
+        self.rewind_to_timer();
         self.run_from(asked_at)
     }
 

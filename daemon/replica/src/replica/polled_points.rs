@@ -12,7 +12,6 @@ use model::{Duration, Point, Time};
 
 use super::step::Timer;
 use super::{Output, Phase, Replica};
-use crate::timing::MAX_WAIT;
 use crate::write_log::PollProgress;
 use crate::{Instant, Polled, WriteLog};
 
@@ -28,12 +27,7 @@ impl Replica {
         self.outputs.push_back(Output::StartPolling);
 
         // The state stood at its last poll, so its timers since then have yet to fire.
-        if let Some(due) = self.state.task.poll_timeout()
-            && due < self.clock.wall
-            && self.clock.wall.since(due).to_std() < MAX_WAIT
-        {
-            self.set_clock(due, self.clock);
-        }
+        self.rewind_to_timer();
     }
 
     /// Updates [`Replica::polls`].
@@ -119,10 +113,5 @@ impl Replica {
         }
         task.seen.is_fed_directly = false;
         self.inbox.advance(places.get(done).copied().unwrap_or(count));
-    }
-
-    /// Sets the clock by the wall clock, which also reaches back to before the process started.
-    fn set_clock(&mut self, wall: Time, now: Now) {
-        self.clock = Now { wall, ..Instant::from_wall(wall, now).with_wall(now) };
     }
 }

@@ -11,7 +11,7 @@ use model::{Point, Time};
 
 use super::{Output, Phase, Replica, Stop};
 use crate::contact::Stall;
-use crate::timing::COMPARE_INTERVAL;
+use crate::timing::{COMPARE_INTERVAL, MAX_WAIT};
 use crate::write_log::PollProgress;
 use crate::{Gap, Instant};
 
@@ -105,6 +105,21 @@ impl Replica {
     /// Sets the clock of a task that goes on with another state, or without some writes.
     pub(super) fn move_clock_to_inbox(&mut self, now: Now) {
         self.move_clock(self.inbox.first_time().unwrap_or(Instant::NEVER), now);
+    }
+
+    /// Sets the clock back to a timer that is overdue, so that it fires with its own time.
+    pub(super) fn rewind_to_timer(&mut self) {
+        if let Some(due) = self.state.task.poll_timeout()
+            && due < self.clock.wall
+            && self.clock.wall.since(due).to_std() < MAX_WAIT
+        {
+            self.set_clock(due, self.clock);
+        }
+    }
+
+    /// Sets the clock by the wall clock, which also reaches back to before the process started.
+    pub(super) fn set_clock(&mut self, wall: Time, now: Now) {
+        self.clock = Now { wall, ..Instant::from_wall(wall, now).with_wall(now) };
     }
 
     /// Moves the clock over a time that no `deadman` or `barrier` may take for silence.

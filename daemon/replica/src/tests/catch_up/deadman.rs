@@ -113,3 +113,51 @@ fn a_timer_that_may_report_silence_waits_for_the_next_write_or_for_15_s_without_
         assert_eq!((lab.probes > 0, first_sent), (is_probed, sent_in), "{rule}, {last_write}");
     }
 }
+
+/// With other times, the members' alerts would be different events, and both would be sent.
+#[test]
+fn a_copy_of_a_deadman_that_waits_for_a_probe_raises_its_alert_with_the_same_time() {
+    let sent = |copy_in: Option<u64>| {
+        let mut lab = Lab::new("|where(lambda: \"host\" == 'a')|deadman(0.0, 2s)");
+        lab.start(None);
+        lab.run_until(20);
+        for second in 21..60 {
+            lab.second = second;
+            if copy_in == Some(second) {
+                assert_eq!(lab.sent, [""; 0], "it still waits");
+                lab.replace_with_copy();
+            }
+            lab.probe(lab.now().into());
+            lab.work(lab.now());
+        }
+        lab.sent
+    };
+
+    assert_eq!(sent(None), ["host=a 024 CRITICAL"]);
+    for second in [21, 25, 30, 34] {
+        assert_eq!(sent(Some(second)), sent(None), "copied in second {second}");
+    }
+}
+
+impl Lab {
+    /// Starts the task again, with its own state as the copy from another member.
+    fn replace_with_copy(&mut self) {
+        let now = self.now();
+        let copy = rpc::TaskState {
+            snapshot: self.snapshot(SnapshotOrigin::Peer).bytes,
+            agents: Vec::new(),
+            offers: Vec::new(),
+            includes: vec![self.log.last()],
+            page: self.log.page(now.into(), None, 0),
+        };
+        let task = || self.spec.start().expect("valid");
+        let state = State::adopt(task(), &copy, None, now.wall).expect("readable");
+        let state = Box::new(state.expect("nothing is stored"));
+
+        let mut replica = Replica::starting(self.spec.clone(), task(), now, &self.log);
+        replica.check(now.into(), &self.log);
+        assert!(matches!(replica.poll_output(), Some(Output::Ask(_))));
+        replica.handle_response(now, Response::Copied(state), &self.log);
+        self.replica = Some(replica);
+    }
+}
