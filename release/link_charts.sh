@@ -10,7 +10,7 @@ for chart; do
     cat >>"$chart/Chart.yaml" <<END
 home: $repository
 sources: [$repository]
-icon: $repository/raw/$tag/daemon/web/src/ui/icon.svg
+icon: $repository/raw/$tag/daemon/server/web/src/ui/icon.svg
 END
     files=$repository/blob/$tag
     sed -i -E -e "s#\]\(\.\./\.\./#]($files/#g" -e "s#\]\(\.\./#]($files/charts/#g" \

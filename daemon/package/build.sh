@@ -18,7 +18,7 @@ install -D -m 644 "$here/logrotate" "$root/etc/logrotate.d/kapacitor"
 install -D -m 644 "$here/../../LICENSE" "$root/usr/share/doc/kapacitor/copyright"
 for tool in kapacitor kapacitorctl; do
     for place in bash:bash-completion/completions/$tool zsh:zsh/vendor-completions/_$tool fish:fish/vendor_completions.d/$tool.fish; do
-        sed "s/NAME/$tool/g" "$here/../cli/src/completion/${place%%:*}" | install -D -m 644 /dev/stdin "$root/usr/share/${place#*:}"
+        sed "s/NAME/$tool/g" "$here/../clients/cli/src/completion/${place%%:*}" | install -D -m 644 /dev/stdin "$root/usr/share/${place#*:}"
     done
 done
 install -D -m 755 -t "$root/DEBIAN" "$here"/{postinst,prerm,postrm}

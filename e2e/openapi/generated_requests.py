@@ -18,7 +18,7 @@ from harness.member import Member, kapacitord
 from harness.network import Network, isolate
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-DESCRIPTION = ROOT / 'daemon/web/src/api/openapi.yaml'
+DESCRIPTION = ROOT / 'daemon/server/web/src/api/openapi.yaml'
 CHECKS = [
     'no_unexpected_server_error',
     'status_code_conformance',

@@ -5,7 +5,7 @@ use serde_json::{Value as Json, json};
 use crate::daemon::{ALERT, Daemon, task};
 use crate::http_client::request;
 
-const ROUTES: &str = include_str!("../../web/src/api/routes.txt");
+const ROUTES: &str = include_str!("../../server/web/src/api/routes.txt");
 
 const MISSPELT: [&str; 6] = [
     "dry-run=True",

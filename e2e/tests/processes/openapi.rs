@@ -228,7 +228,7 @@ fn serves(route: &str, path: &str) -> bool {
 }
 
 fn read(name: &str) -> String {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../daemon/web/src/api");
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../daemon/server/web/src/api");
     std::fs::read_to_string(folder.join(name)).expect(name)
 }
 

@@ -12,11 +12,11 @@ use crate::tidy::{root, sources};
 /// The crates of the daemon with their folders, lowest first. Each may import those before it, and
 /// any library of the table.
 const DAEMON: &[(&str, &str)] = &[
-    ("host", "daemon/host/src"),
-    ("runtime", "daemon/runtime/src"),
-    ("rules", "daemon/rules/src"),
-    ("app", "daemon/app/src"),
-    ("web", "daemon/web/src"),
+    ("host", "daemon/server/host/src"),
+    ("runtime", "daemon/server/runtime/src"),
+    ("rules", "daemon/server/rules/src"),
+    ("app", "daemon/server/app/src"),
+    ("web", "daemon/server/web/src"),
     ("kapacitord", "daemon/src"),
 ];
 

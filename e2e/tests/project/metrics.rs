@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use e2e::program::root;
 
 const SOURCES: [&str; 2] =
-    ["daemon/web/src/api/metrics.rs", "daemon/runtime/src/output/deliver/latency.rs"];
+    ["daemon/server/web/src/api/metrics.rs", "daemon/server/runtime/src/output/deliver/latency.rs"];
 
 /// The call that declares a metric, and its type.
 const DECLARATIONS: [(&str, &str); 3] =
@@ -15,7 +15,7 @@ const DECLARATIONS: [(&str, &str); 3] =
 
 const HEAD: &str = "# Reference: metrics of a member
 
-<!-- Generated from daemon/web/src/api/metrics.rs; `make generated` rewrites it. -->
+<!-- Generated from daemon/server/web/src/api/metrics.rs; `make generated` rewrites it. -->
 
 Each member serves these at `/metrics` on port 9092. A metric with labels may be missing until it has something to count.
 [How to monitor a cluster](monitoring.md) says which ones to watch.

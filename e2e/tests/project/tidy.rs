@@ -7,15 +7,24 @@ pub(crate) use e2e::program::root;
 use crate::files;
 
 /// Crates that do no I/O.
-const CORE: &[&str] =
-    &["model", "tick", "template", "gossip", "dedup", "alert", "engine", "rpc", "member"];
+const CORE: &[&str] = &[
+    "core/model",
+    "core/tick",
+    "core/template",
+    "cluster/gossip",
+    "cluster/dedup",
+    "core/alert",
+    "core/engine",
+    "cluster/rpc",
+    "cluster/member",
+];
 
 /// Files that may read responses directly, because they stream them or limit each call.
 const READERS: [&str; 4] = [
-    "daemon/web/src/api/influxdb_query.rs",
-    "daemon/connect/src/response.rs",
-    "daemon/client/src/download.rs",
-    "daemon/runtime/src/cluster/call.rs",
+    "daemon/server/web/src/api/influxdb_query.rs",
+    "daemon/clients/connect/src/response.rs",
+    "daemon/clients/client/src/download.rs",
+    "daemon/server/runtime/src/cluster/call.rs",
 ];
 
 /// All files of Rust.
@@ -89,7 +98,7 @@ fn core_crates_refuse_clocks_files_and_sockets() {
 
 #[test]
 fn commands_print_nothing_that_controls_a_terminal() {
-    let commands = root().join("daemon/cli/src");
+    let commands = root().join("daemon/clients/cli/src");
     for path in sources().into_iter().filter(|path| path.starts_with(&commands)) {
         let text = std::fs::read_to_string(&path).expect("readable");
         let prints = text.contains("io::stdout") || text.contains("io::stderr");
