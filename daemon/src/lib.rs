@@ -1,5 +1,5 @@
 //! kapacitord as a library: the command line, and how the parts of a member are started, connected
-//! and stopped. The parts are in the crates `host`, `runtime`, `rules`, `app` and `web`.
+//! and stopped. The parts are in the crates `platform`, `dataplane`, `rules`, `app` and `web`.
 //!
 //! Start reading at [`command::run`] (the process) or [`start::start`] (a member, also used by
 //! tests). A module imports only those above it.

@@ -11,8 +11,8 @@ use std::io::Write as _;
 use std::process::ExitCode;
 
 pub use arguments::{Command, Invalid, parse};
-use host::config::{self, Config, Environment};
-use host::system::logging::{self, Log};
+use platform::config::{self, Config, Environment};
+use platform::system::logging::{self, Log};
 
 const USAGE: &str = "\
 Usage: kapacitord [command] [flags]
@@ -64,7 +64,11 @@ pub fn run(
 /// The original's format. The branch is always `HEAD`, so that a commit builds to the same bytes on
 /// any branch.
 fn version(commit: Option<&str>) -> String {
-    format!("Kapacitor OSS version {} (git: HEAD {})\n", host::VERSION, commit.unwrap_or("unknown"))
+    format!(
+        "Kapacitor OSS version {} (git: HEAD {})\n",
+        platform::VERSION,
+        commit.unwrap_or("unknown")
+    )
 }
 
 fn start(config: Config, serve: impl FnOnce(Config, Log) -> anyhow::Result<()>) -> ExitCode {

@@ -1,5 +1,5 @@
 //! Makes a member behave like one of a later release, for tests of mixed clusters. Like the faults
-//! of `host::system::fault_injection`, it exists only in builds with debug assertions.
+//! of `platform::system::fault_injection`, it exists only in builds with debug assertions.
 //!
 //! With `KAPACITOR_FAULT_LATER_RELEASE=DIR`, every struct and enum variant that the member sends or
 //! stores has one more field. A test can also write and read specs of any kind, with any fields:
@@ -15,8 +15,8 @@ use std::fs;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use dataplane::cluster::member_handle::MemberHandle;
 use member::{Command, Member};
-use runtime::cluster::member_handle::MemberHandle;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 

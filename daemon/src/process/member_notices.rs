@@ -4,15 +4,15 @@ use std::path::Path;
 use std::sync::Arc;
 
 use app::App;
+use dataplane::cluster::keys::new_cluster;
+use dataplane::input::subscriptions::warn_of_mode;
+use dataplane::runner::ClusterInfo;
 use gossip::Key;
-use host::store::files::write_whole;
 use member::{Member, Readiness};
 use model::{ClusterId, Str};
+use platform::store::files::write_whole;
 use rpc::{ClusterState, SpecKey};
 use rules::tasks::shared;
-use runtime::cluster::keys::new_cluster;
-use runtime::input::subscriptions::warn_of_mode;
-use runtime::runner::ClusterInfo;
 use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::sync::{oneshot, watch};
 use tokio::task::JoinSet;
@@ -135,7 +135,7 @@ impl MemberNotices {
 
 fn write(file: &Path, json: &str) -> std::io::Result<()> {
     if let Some(dir) = file.parent().filter(|dir| !dir.is_dir()) {
-        host::store::create_dir(dir)?;
+        platform::store::create_dir(dir)?;
     }
     write_whole(file, json.as_bytes())
 }

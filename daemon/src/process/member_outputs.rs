@@ -3,17 +3,17 @@
 
 use std::sync::{Arc, LazyLock};
 
+use dataplane::cluster::member_handle::{Disk, Executor, MemberHandle};
+use dataplane::cluster::{gossip_tcp, gossip_udp, probe::Dialer};
+use dataplane::output::deliver::Deliverer;
+use dataplane::runner::workers::{Job, Worker};
 use gossip::Key;
-use host::system::fault_injection;
 use member::{Input, LogLine, Output, Severity};
 use model::{ClusterId, Str};
 use notify::{Attempt, Handler};
+use platform::system::fault_injection;
 use rpc::{ClusterState, SpecKey};
 use rules::tasks::shared::SharedChanges;
-use runtime::cluster::member_handle::{Disk, Executor, MemberHandle};
-use runtime::cluster::{gossip_tcp, gossip_udp, probe::Dialer};
-use runtime::output::deliver::Deliverer;
-use runtime::runner::workers::{Job, Worker};
 use tokio::runtime::{Builder, Handle, Runtime};
 use tokio::sync::mpsc::UnboundedSender;
 

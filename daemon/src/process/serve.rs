@@ -2,9 +2,9 @@
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use host::config::Config;
-use host::system::logging::Log;
-use host::system::panics;
+use platform::config::Config;
+use platform::system::logging::Log;
+use platform::system::panics;
 use tokio::signal::unix::{SignalKind, signal};
 
 use super::command::pidfile::Pidfile;

@@ -15,26 +15,26 @@ use app::App;
 use app::status::problems::{self, Problems};
 use app::status::statistics;
 use assemble::Base;
-use host::access::listener::{ListenerLimits, serve};
-use host::access::tls;
-use host::config::{Config, Environment};
-use host::store::Store;
-use host::store::crashes::CrashFile;
-use host::system::logging::Log;
-use host::system::{clock, open_files};
+use dataplane::cluster;
+use dataplane::cluster::member_handle::Disk;
+use dataplane::input::catch_up::gap_probe::Prober;
+use dataplane::input::compare_writes::Comparison;
+use dataplane::input::polling::Pollers;
+use dataplane::input::subscriptions::{FirstPasses, warn_of_mode};
+use dataplane::input::udp::UdpListener;
+use dataplane::output::history_recorder::chronograf;
+use dataplane::runner::workers::Job;
 use member::Input;
 use model::MemberId;
+use platform::access::listener::{ListenerLimits, serve};
+use platform::access::tls;
+use platform::config::{Config, Environment};
+use platform::store::Store;
+use platform::store::crashes::CrashFile;
+use platform::system::logging::Log;
+use platform::system::{clock, open_files};
 use rules::deploy::load_directory;
 use rules::tasks::shared;
-use runtime::cluster;
-use runtime::cluster::member_handle::Disk;
-use runtime::input::catch_up::gap_probe::Prober;
-use runtime::input::compare_writes::Comparison;
-use runtime::input::polling::Pollers;
-use runtime::input::subscriptions::{FirstPasses, warn_of_mode};
-use runtime::input::udp::UdpListener;
-use runtime::output::history_recorder::chronograf;
-use runtime::runner::workers::Job;
 use sockets::Sockets;
 use tokio::net::TcpListener;
 use tokio::sync::{mpsc, oneshot, watch};
@@ -296,7 +296,7 @@ impl Handle {
         if let Err(error) = self.app.log.reopen() {
             tracing::error!(service = "run", %error, "failed to reopen the log file");
         }
-        match host::config::load(&self.app.config.flags, &Environment::from_process()) {
+        match platform::config::load(&self.app.config.flags, &Environment::from_process()) {
             Ok(config) => {
                 self.app.log.set_level(config.logging.level);
                 self.app.keys.set(&config);

@@ -122,7 +122,7 @@ async fn added_members_show_the_same_cluster() {
     assert_eq!(me["rpc-address"], addrs.rpc.to_string());
     assert_eq!(me["gossip-address"], addrs.gossip.to_string());
     assert_eq!(me["api-address"], addrs.http.to_string());
-    assert_eq!((&me["roles"], &me["version"]), (&json!(["worker"]), &json!(host::VERSION)));
+    assert_eq!((&me["roles"], &me["version"]), (&json!(["worker"]), &json!(platform::VERSION)));
     for member in &members {
         let seen = member.get("/cluster").await;
         assert_eq!(seen["member-id"], member.handle().member().to_string());

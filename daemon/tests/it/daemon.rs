@@ -9,9 +9,9 @@ use std::net::{Ipv4Addr, SocketAddr, TcpListener, UdpSocket};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU32, Ordering};
 
-use host::config::{Environment, Flags, load};
-use host::system::logging::{self, Level, Log};
 use kapacitord::start::{Handle, start};
+use platform::config::{Environment, Flags, load};
+use platform::system::logging::{self, Level, Log};
 use serde_json::{Value as Json, json};
 use tempfile::TempDir;
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
-use host::system::logging::Level;
+use platform::system::logging::Level;
 use serde_json::json;
 
 use crate::daemon::{Daemon, OPEN};

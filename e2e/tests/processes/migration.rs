@@ -91,7 +91,7 @@ fn the_package_uses_the_paths_of_the_original() {
     let words: Vec<&str> = start.split(' ').collect();
     assert_eq!(words[1..], ["-config", "/etc/kapacitor/kapacitor.conf", "$KAPACITOR_OPTS"]);
     // The files that users may have there: those of the original's package, and of ours.
-    let old = root().join("daemon/server/host/src/config/testdata/packaged.conf");
+    let old = root().join("daemon/server/platform/src/config/testdata/packaged.conf");
     for config in [old, files.join("usr/share/kapacitor/kapacitor.conf")] {
         let shown =
             Command::new(files.join(words[0])).arg("config").arg("-config").arg(config).output();

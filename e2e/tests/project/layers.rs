@@ -12,8 +12,8 @@ use crate::tidy::{root, sources};
 /// The crates of the daemon with their folders, lowest first. Each may import those before it, and
 /// any library of the table.
 const DAEMON: &[(&str, &str)] = &[
-    ("host", "daemon/server/host/src"),
-    ("runtime", "daemon/server/runtime/src"),
+    ("platform", "daemon/server/platform/src"),
+    ("dataplane", "daemon/server/dataplane/src"),
     ("rules", "daemon/server/rules/src"),
     ("app", "daemon/server/app/src"),
     ("web", "daemon/server/web/src"),

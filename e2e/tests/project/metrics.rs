@@ -6,8 +6,10 @@ use std::collections::BTreeMap;
 
 use e2e::program::root;
 
-const SOURCES: [&str; 2] =
-    ["daemon/server/web/src/api/metrics.rs", "daemon/server/runtime/src/output/deliver/latency.rs"];
+const SOURCES: [&str; 2] = [
+    "daemon/server/web/src/api/metrics.rs",
+    "daemon/server/dataplane/src/output/deliver/latency.rs",
+];
 
 /// The call that declares a metric, and its type.
 const DECLARATIONS: [(&str, &str); 3] =

@@ -24,7 +24,7 @@ const READERS: [&str; 4] = [
     "daemon/server/web/src/api/influxdb_query.rs",
     "daemon/clients/connect/src/response.rs",
     "daemon/clients/client/src/download.rs",
-    "daemon/server/runtime/src/cluster/call.rs",
+    "daemon/server/dataplane/src/cluster/call.rs",
 ];
 
 /// All files of Rust.

@@ -1,6 +1,6 @@
 //! What a process knows about outages of InfluxDB, which suspend its `deadman` rules.
 //!
-//! This does what `runtime::influxdb::outage` does in the daemon.
+//! This does what `dataplane::influxdb::outage` does in the daemon.
 
 use std::cell::OnceCell;
 use std::time::Duration;

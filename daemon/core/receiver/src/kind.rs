@@ -6,7 +6,7 @@
 //! 2. Add the module and its static to the lists below.
 //! 3. Document it in `docs/handlers.md` and `docs/receivers.md`, and run `make generated`.
 //! 4. For a new protocol, add a [`HandlerRequest`] and send it in
-//!    `daemon/server/runtime/src/output/deliver`.
+//!    `daemon/server/dataplane/src/output/deliver`.
 
 #![expect(clippy::unnecessary_wraps, reason = "all kinds share the type of `Work::Send`")]
 

@@ -30,16 +30,16 @@ use std::slice;
 use std::time::Duration;
 
 use client::explain::{Cause, Explanation, SeriesExplanation, Verdict};
+use dataplane::cluster::member_handle::Gone;
+use dataplane::definition::{TaskDefinition, TaskError, TaskKind, TaskStatus};
 use engine::{ActiveAlert, AlertPath, GroupState, Plan, SeriesKey, Settings};
 use futures::future::try_join_all;
-use host::system::{audit, clock};
 use model::{Str, Tags, Time};
+use platform::system::{audit, clock};
 use rules::inspect;
 use rules::inspect::findings::{Finding, FindingKind};
 use rules::inspect::overview::InspectionRequest;
 use rules::inspect::series_state::{SeriesRequest, SeriesState};
-use runtime::cluster::member_handle::Gone;
-use runtime::definition::{TaskDefinition, TaskError, TaskKind, TaskStatus};
 use tokio::task::block_in_place;
 use tokio::time::timeout;
 

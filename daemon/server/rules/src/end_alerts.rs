@@ -6,15 +6,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use alert::CurrentAlert;
+use dataplane::cluster::ask::ask_others;
+use dataplane::definition::{TaskError, TaskResult};
+use dataplane::runner::workers::{Job, RunningTask};
 use futures::future::join_all;
-use host::system::audit;
 use member::{Command, Ending, Input};
 use model::Str;
 use notify::Selector;
+use platform::system::audit;
 use rpc::Question;
-use runtime::cluster::ask::ask_others;
-use runtime::definition::{TaskError, TaskResult};
-use runtime::runner::workers::{Job, RunningTask};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 

@@ -18,12 +18,12 @@ use std::sync::mpsc::channel;
 use std::time::UNIX_EPOCH;
 use std::{fs, io};
 
+use dataplane::definition::{TaskDefinition, TaskError, TaskKind, TaskResult, check_id};
+use dataplane::input::ingest::Target;
+use dataplane::input::task_queue::TaskQueue;
 use engine::Query;
-use host::store::{Store, StoreError, Table};
 use model::Time;
-use runtime::definition::{TaskDefinition, TaskError, TaskKind, TaskResult, check_id};
-use runtime::input::ingest::Target;
-use runtime::input::task_queue::TaskQueue;
+use platform::store::{Store, StoreError, Table};
 use tokio::runtime::Handle;
 
 use self::runs::{BackgroundRun, RunControl, RunResult, RunStatus, Runs};

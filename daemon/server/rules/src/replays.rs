@@ -11,13 +11,13 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::mpsc::{Sender, channel};
 
+use dataplane::definition::{TaskError, TaskKind, TaskResult};
+use dataplane::runner::effects::TaskHost;
 use engine::{Query, Task};
-use host::store::{Store, StoreError, Table};
 use member::Input;
 use model::{Str, Time};
 use parking_lot::Mutex;
-use runtime::definition::{TaskError, TaskKind, TaskResult};
-use runtime::runner::effects::TaskHost;
+use platform::store::{Store, StoreError, Table};
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 use tokio::sync::oneshot;

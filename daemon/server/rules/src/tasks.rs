@@ -2,7 +2,7 @@
 //! and keeps the enabled tasks running.
 //!
 //! Changes happen one at a time: [`crate::deploy`] validates each, `commit` stores it, and only
-//! then does [`runtime::runner`] start or stop a task.
+//! then does [`dataplane::runner`] start or stop a task.
 
 pub mod alerts_of_deleted;
 mod boot;
@@ -22,13 +22,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
-use host::store::{Store, StoreError, Table};
+use dataplane::definition::script::{self, CheckedScript};
+use dataplane::definition::{TaskDefinition, TaskResult, TaskStatus, TaskTemplate};
+use dataplane::runner::Runner;
+use dataplane::runner::booting::BootingTasks;
 use model::{Str, Time};
 use parking_lot::Mutex;
-use runtime::definition::script::{self, CheckedScript};
-use runtime::definition::{TaskDefinition, TaskResult, TaskStatus, TaskTemplate};
-use runtime::runner::Runner;
-use runtime::runner::booting::BootingTasks;
+use platform::store::{Store, StoreError, Table};
 
 use self::change_lock::ChangeLock;
 use self::placement::LocalTies;
@@ -58,7 +58,7 @@ pub struct RunState {
     /// The size of the task's state when it was last measured.
     bytes: usize,
     /// How often the task was stopped for taking too much memory.
-    memory_stops: host::store::crashes::Crashes,
+    memory_stops: platform::store::crashes::Crashes,
     /// When the task last refused a group, or had to forget groups that were not idle.
     shed_at: Option<Time>,
 }

@@ -38,9 +38,9 @@ mod text;
 use app::App;
 use axum::http::{HeaderValue, header};
 use axum::response::{IntoResponse, Response};
+use dataplane::cluster::member_handle::Gone;
 use rules::inspect;
 use rules::inspect::overview::{InspectionRequest, TaskInspection};
-use runtime::cluster::member_handle::Gone;
 
 pub use self::routes::routes;
 use crate::api::response::{self, ApiError};

@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use host::config::Flags;
+use platform::config::Flags;
 
 use super::health::Question;
 

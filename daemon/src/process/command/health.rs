@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use connect::response::head;
 use connect::{Guard, Trust};
-use host::config::{self, Environment, Flags, address};
+use platform::config::{self, Environment, Flags, address};
 
 const CALL_TIMEOUT: Duration = Duration::from_secs(5);
 

@@ -3,15 +3,15 @@
 use std::sync::Arc;
 
 use anyhow::Context as _;
+use dataplane::cluster::keys::{self, new_cluster};
+use dataplane::cluster::member_handle;
 use gossip::{Addresses, KeyRing};
-use host::config::Config;
-use host::store::{Change, Store, StoreError};
-use host::system::clock;
 use member::{Identity, Member, NewCluster, Readiness, StoreKey, Stored};
 use model::{BootGeneration, MemberId, Str};
+use platform::config::Config;
+use platform::store::{Change, Store, StoreError};
+use platform::system::clock;
 use rpc::Header;
-use runtime::cluster::keys::{self, new_cluster};
-use runtime::cluster::member_handle;
 
 /// A member that is ready to run.
 pub(super) struct Restored {
@@ -113,7 +113,7 @@ fn random() -> [u8; 8] {
 
 fn member_config(config: &Config, addresses: Addresses) -> member::Config {
     member::Config {
-        release: host::VERSION.into(),
+        release: platform::VERSION.into(),
         roles: config.cluster.roles.iter().map(|r| Str::from(r.as_str())).collect(),
         gossip_members: u32::try_from(config.cluster.gossip_members).unwrap_or(u32::MAX),
         gossip_interval: config.cluster.gossip_interval,
@@ -128,7 +128,7 @@ fn member_config(config: &Config, addresses: Addresses) -> member::Config {
         delivery_timeout: config.alert.delivery_timeout,
         deduplicate_inline: config.alert.deduplicate_inline,
         persist_topics: config.alert.persist_topics,
-        limits: member::Limits::within(host::system::memory::allowed()),
+        limits: member::Limits::within(platform::system::memory::allowed()),
         seed: u64::from_ne_bytes(random()),
         ..member::Config::new(addresses)
     }

@@ -4,9 +4,9 @@ use std::sync::Arc;
 
 use anyhow::Context as _;
 use gossip::Addresses;
-use host::config::Config;
-use host::config::address::Listen;
 use model::{ClusterId, MemberId};
+use platform::config::Config;
+use platform::config::address::Listen;
 use rpc::ClusterState;
 use tokio::net::{TcpListener, UdpSocket};
 

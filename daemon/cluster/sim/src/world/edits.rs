@@ -1,6 +1,6 @@
 //! Edits of tasks. The definition of a task is the number of its version; see [`rules::plan`].
 //!
-//! This does what `runtime::runner::after_edit` does in the daemon.
+//! This does what `dataplane::runner::after_edit` does in the daemon.
 
 use std::collections::BTreeMap;
 

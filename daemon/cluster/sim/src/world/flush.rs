@@ -1,7 +1,7 @@
 //! The requests of writers, and their way to all members: through the subscriptions of InfluxDB, or
 //! through `/cluster` on one member.
 //!
-//! This does what `web::api::write` and `runtime::cluster::forward_writes` do in the daemon.
+//! This does what `web::api::write` and `dataplane::cluster::forward_writes` do in the daemon.
 
 use std::sync::Arc;
 use std::time::Duration;

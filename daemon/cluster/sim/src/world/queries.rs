@@ -1,6 +1,6 @@
 //! The queries of a process to InfluxDB: pings, reads for tasks that catch up, and probes for gaps.
 //!
-//! This does what `runtime::input::catch_up` does in the daemon.
+//! This does what `dataplane::input::catch_up` does in the daemon.
 
 use std::time::Duration;
 

@@ -1,6 +1,6 @@
 //! The calls that a process answers without its member, and the way in which a task gets its state.
 //!
-//! This does what `kapacitord::rpc_port` and `runtime::runner::copy_state` do in the daemon.
+//! This does what `kapacitord::rpc_port` and `dataplane::runner::copy_state` do in the daemon.
 
 use std::time::Duration;
 

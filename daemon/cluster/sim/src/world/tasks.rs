@@ -1,6 +1,6 @@
 //! Starts, runs and stops the tasks of a process. [`Replica`] decides what each of them does.
 //!
-//! This does what `runtime::runner` and `rules::tasks::placement` do in the daemon.
+//! This does what `dataplane::runner` and `rules::tasks::placement` do in the daemon.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,6 +1,6 @@
 //! Writes that arrive at a member, and the comparison of writes between members.
 //!
-//! This does what `ingest` and `compare_writes` of `runtime::input` do in the daemon.
+//! This does what `ingest` and `compare_writes` of `dataplane::input` do in the daemon.
 
 use std::time::Duration;
 

@@ -6,6 +6,7 @@ use std::slice;
 
 use alert::{AnonymousTopic, Level};
 use client::explain::{Cause, Explanation, Step, Verdict};
+use dataplane::definition::TaskKind;
 use engine::{AlertPath, tags_agree};
 use futures::future::try_join_all;
 use member::Member;
@@ -15,7 +16,6 @@ use notify::{
     WaitReason,
 };
 use rules::inspect::series_state::SeriesState;
-use runtime::definition::TaskKind;
 use tokio::task::block_in_place;
 use tokio::time::timeout;
 

@@ -7,13 +7,13 @@ use std::sync::Arc;
 use alert::{AnonymousTopic, Body, Event, HandlerName, Level, Source};
 use client::explain::{Cause, Step};
 use engine::{ActiveAlert, tags_agree};
-use host::system::clock;
 use member::Member;
 use model::{Duration, Str, Time};
 use notify::{
     AlertRecord, DeliveryRecord, DeliveryState, Handler, HistoryQuery, Selector, Silences,
     WaitReason,
 };
+use platform::system::clock;
 use tokio::time::timeout;
 
 use super::ExplainResult;

@@ -1,9 +1,9 @@
 //! Picks the incident that a question is about, and the rise of its level that has paged someone.
 
 use alert::Level;
-use host::system::clock;
 use model::Time;
 use notify::{AlertRecord, History, Incident, IncidentQuery, IncidentScope};
+use platform::system::clock;
 
 use super::{ExplainResult, words};
 use crate::App;

@@ -5,12 +5,12 @@ use std::ops::Range;
 use std::slice;
 
 use client::explain::Cause;
+use dataplane::definition::{TaskDefinition, TaskKind};
 use engine::AlertPath;
-use host::system::clock;
 use member::Member;
 use model::{Duration, Str, Tags, Time};
 use notify::{Activity, ActivityQuery, AlertRecord, EditVerb, HistoryQuery, RuleEdit};
-use runtime::definition::{TaskDefinition, TaskKind};
+use platform::system::clock;
 use tokio::task::block_in_place;
 use tokio::time::timeout;
 

@@ -1,9 +1,9 @@
 //! Explains an incident from the history. That works without InfluxDB, and without the task.
 
 use client::explain::{Explanation, SeriesExplanation, Step};
+use dataplane::definition::TaskDefinition;
 use model::{Tags, Time};
 use notify::AlertRecord;
-use runtime::definition::TaskDefinition;
 
 use super::incident::IncidentAt;
 use super::look_back::{self, Past};

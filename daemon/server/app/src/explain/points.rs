@@ -4,17 +4,17 @@ use std::collections::BTreeSet;
 use std::slice;
 use std::sync::Arc;
 
+use dataplane::input::ingest::{Inbox, Tap, Target};
+use dataplane::input::task_queue::TaskQueue;
 use engine::TaskKey;
-use host::system::clock;
 use influx::stored_points::{Extent, Measurements};
 use influx::{Client, ident};
 use model::{Duration, Point, Str, Tags, Time};
 use parking_lot::Mutex;
+use platform::system::clock;
 use replica::Points;
 use rules::inspect::findings::suggest;
 use rules::inspect::series_state::has_tags;
-use runtime::input::ingest::{Inbox, Tap, Target};
-use runtime::input::task_queue::TaskQueue;
 use tokio::sync::Notify;
 use tokio::time::timeout;
 

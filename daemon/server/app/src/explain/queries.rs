@@ -4,14 +4,14 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::LazyLock;
 
 use client::explain::Cause;
+use dataplane::influxdb::query::query;
 use engine::{GroupState, PastQueries, UserQuery};
-use host::system::clock;
 use model::{Duration, Time};
+use platform::system::clock;
 use regex::Regex;
 use rules::inspect;
 use rules::inspect::findings::suggest;
 use rules::inspect::series_state::has_tags;
-use runtime::influxdb::query::query;
 use tokio::task::block_in_place;
 use tokio::time::{Instant, timeout, timeout_at};
 

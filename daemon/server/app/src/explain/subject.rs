@@ -1,9 +1,9 @@
 //! Finds out what a question is about: a task, a current alert, or an incident in the history.
 
 use alert::{ALERT_NAME, CurrentAlert};
+use dataplane::definition::TaskStatus;
 use model::{Str, Tags, Time, nearest};
 use notify::Selector;
-use runtime::definition::TaskStatus;
 
 use super::incident::{self, IncidentAt};
 use super::{ExplainError, ExplainResult, Question};

@@ -8,12 +8,12 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use alert::HandlerSpec;
+use dataplane::runner::sideload::WithoutReload;
 use engine::{Budget, Inhibitors, NodeTrace, PathNode, Plan, Settings, Task, World, tags_agree};
-use host::system::clock;
 use model::{Duration, Point, Str, Tags, Time};
 use parking_lot::Mutex;
+use platform::system::clock;
 use rules::inspect::series_state::{SeriesRequest, SeriesState, read_state};
-use runtime::runner::sideload::WithoutReload;
 use tokio::sync::Semaphore;
 
 use super::Inquiry;

@@ -6,13 +6,13 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use alert::{AnonymousTopic, CurrentAlert, Level, Source};
 use client::alerts::AlertState;
+use dataplane::cluster::member_handle::Gone;
 use engine::{HeldAlert, Hold};
-use host::system::clock;
 use member::Member;
 use model::{Duration, Str, Time};
 use notify::{Acknowledgements, Selector, Silence};
+use platform::system::clock;
 use rules::inspect;
-use runtime::cluster::member_handle::Gone;
 
 use crate::App;
 

@@ -4,14 +4,14 @@
 use std::io::ErrorKind;
 use std::time::{Duration, Instant};
 
+use dataplane::cluster::ask::ask;
+use dataplane::cluster::member_handle::Gone;
+use dataplane::cluster::resolve;
 use futures::{StreamExt as _, stream};
 use gossip::Service;
-use host::system::clock;
 use member::{Callee, Member, MemberView, Unanswered};
+use platform::system::clock;
 use rpc::Question;
-use runtime::cluster::ask::ask;
-use runtime::cluster::member_handle::Gone;
-use runtime::cluster::resolve;
 use serde_json::{Value as Json, json};
 use tokio::sync::Mutex;
 use tokio::time::timeout;

@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use alert::HandlerName;
+use dataplane::cluster::ask::{HISTORY, ask_others};
+use dataplane::cluster::member_handle::Gone;
 use member::Member;
 use model::Str;
 use notify::{AlertRecord, DeliveryState, History, HistoryQuery};
 use rpc::Question;
-use runtime::cluster::ask::{HISTORY, ask_others};
-use runtime::cluster::member_handle::Gone;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 

@@ -1,11 +1,11 @@
 //! Incidents, with what has happened around them, merged from the histories of all members.
 
+use dataplane::cluster::ask::{INCIDENT_DETAILS, INCIDENTS};
+use dataplane::cluster::member_handle::Gone;
+use dataplane::output::history_recorder::incidents::IncidentDetails;
 use engine::JudgedValues;
 use model::Time;
 use notify::{Activity, ActivityQuery, History, HistoryQuery, IncidentQuery};
-use runtime::cluster::ask::{INCIDENT_DETAILS, INCIDENTS};
-use runtime::cluster::member_handle::Gone;
-use runtime::output::history_recorder::incidents::IncidentDetails;
 
 use super::history::{addresses, ask_all, merge};
 use crate::App;

@@ -22,12 +22,12 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use clocks::{Comparison, Zone};
-use host::system::clock;
 pub use idle::Idle;
 pub use kinds::{CONFIRM, RECEIVER, SECTION, TASK_FAILS, UNCONFIRMED};
 use kinds::{KINDS, Symptom};
 use model::{MemberId, Str, Time};
 use observer::Observer;
+use platform::system::clock;
 use serde::{Deserialize, Serialize};
 pub use share::PROBLEMS;
 

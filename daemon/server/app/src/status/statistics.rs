@@ -4,8 +4,8 @@ pub mod sets;
 
 use std::sync::Arc;
 
-use host::system::{clock, memory};
 use model::{Fields, Hashes, Point, Str, Time, Value};
+use platform::system::{clock, memory};
 use serde_json::{Value as Json, json};
 
 use crate::App;

@@ -13,9 +13,9 @@ use std::path::Path;
 
 use client::apply::{Applied, ApplyRequest, Comparison};
 use client::folder::{self, HANDLERS, SUBFOLDERS, TASKS, TEMPLATES};
-use host::access::auth::exec_permission::HostRight;
-use host::system::audit;
-use runtime::definition::{TaskError, TaskResult};
+use dataplane::definition::{TaskError, TaskResult};
+use platform::access::auth::exec_permission::HostRight;
+use platform::system::audit;
 use tokio::task::block_in_place;
 
 use self::handlers::HandlerPlan;

@@ -6,8 +6,8 @@ use std::path::Path;
 use alert::HandlerSpec;
 use client::folder::{self, SUBFOLDERS, list};
 use client::secrets;
-use host::config;
-use runtime::definition::TaskRequest;
+use dataplane::definition::TaskRequest;
+use platform::config;
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
 /// Turns the path and the text of a file into an id and a definition.

@@ -17,13 +17,13 @@ use std::time::Duration;
 use alert::HandlerSpec;
 use client::folder::{HANDLERS, TASKS, TEMPLATES, Unreadable, describe_error, list};
 use client::secrets;
-use host::access::auth::exec_permission::HostRight;
-use host::config::Config;
-use host::system::text_file::read_text;
+use dataplane::cluster::member_handle::MemberHandle;
+use dataplane::definition::TaskResult;
 use member::{Command, Done, SeenFile, SpecFile};
 use parking_lot::Mutex;
-use runtime::cluster::member_handle::MemberHandle;
-use runtime::definition::TaskResult;
+use platform::access::auth::exec_permission::HostRight;
+use platform::config::Config;
+use platform::system::text_file::read_text;
 use serde::Serialize;
 
 pub use super::files::fingerprint;
@@ -46,7 +46,7 @@ pub struct LoadError {
 
 /// Loads the directory, and keeps the errors of the last load.
 pub struct Loader {
-    config: host::config::Load,
+    config: platform::config::Load,
     tasks: Arc<Tasks>,
     member: MemberHandle,
     right: HostRight,

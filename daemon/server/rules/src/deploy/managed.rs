@@ -5,13 +5,13 @@ use client::managed::{
     DefinitionKey, DefinitionKind, Fault, ManagedChange, ManagedState, ManagedTask, Rejection,
     RejectionKind,
 };
-use engine::Plan;
-use host::access::auth::exec_permission::HostRight;
-use runtime::definition::namespace::confine;
-use runtime::definition::{
+use dataplane::definition::namespace::confine;
+use dataplane::definition::{
     Dbrp, Management, TaskDefinition, TaskError, TaskKind, TaskRequest, TaskResult, TaskStatus,
     check_id, script,
 };
+use engine::Plan;
+use platform::access::auth::exec_permission::HostRight;
 
 use super::{task, template};
 use crate::inspect::findings::missing_section;

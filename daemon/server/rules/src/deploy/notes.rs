@@ -5,9 +5,9 @@ pub(crate) mod lacking_history;
 
 use std::slice;
 
+use dataplane::definition::{Dbrp, TaskDefinition, TaskStatus};
+use dataplane::influxdb::inventory::Inventory;
 use engine::{DefaultIds, Plan};
-use runtime::definition::{Dbrp, TaskDefinition, TaskStatus};
-use runtime::influxdb::inventory::Inventory;
 
 use crate::inspect;
 use crate::inspect::findings::Finding;

@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
+use dataplane::definition::{TaskDefinition, TaskStatus};
+use dataplane::runner::workers::RunningTask;
 use futures::future::join_all;
 use member::{Callee, Member};
 use rpc::{SpecKey, StateReply, StateRequest};
-use runtime::definition::{TaskDefinition, TaskStatus};
-use runtime::runner::workers::RunningTask;
 use tokio::time::{sleep, timeout};
 
 use crate::tasks::Tasks;

@@ -5,11 +5,11 @@
 
 use alert::HandlerSpec;
 use client::backup::Restored;
-use host::store::backup::Backup;
+use dataplane::definition::{TaskError, TaskResult};
 use member::{Command, Member, StoreKey, Stored};
 use model::Str;
+use platform::store::backup::Backup;
 use rpc::{SpecKey, SpecState};
-use runtime::definition::{TaskError, TaskResult};
 use tokio::task::block_in_place;
 
 use crate::tasks::commit::Edit;

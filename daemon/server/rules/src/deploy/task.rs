@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use host::access::auth::exec_permission::HostRight;
-use host::system::clock;
-use runtime::definition::{
+use dataplane::definition::{
     Management, TaskDefinition, TaskError, TaskRequest, TaskResult, TaskStatus, check_id,
     id_or_new, script,
 };
+use platform::access::auth::exec_permission::HostRight;
+use platform::system::clock;
 
 use crate::tasks::Tasks;
 use crate::tasks::commit::Edit;

@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 
 use client::vars;
-use host::access::auth::exec_permission::HostRight;
-use host::system::clock;
-use runtime::definition::{
+use dataplane::definition::{
     Management, TaskDefinition, TaskError, TaskRequest, TaskResult, TaskStatus, TaskTemplate,
     check_id, id_or_new, script,
 };
+use platform::access::auth::exec_permission::HostRight;
+use platform::system::clock;
 
 use crate::tasks::Tasks;
 use crate::tasks::commit::Edit;

@@ -1,11 +1,11 @@
 //! What only a running task knows of its alerts: which are pending, inhibited or without data.
 
 use client::task::PendingAlert;
+use dataplane::runner::workers::RunningTask;
 use engine::{HeldAlert, Hold};
-use host::system::clock;
 use model::{Str, Time};
 use notify::Selector;
-use runtime::runner::workers::RunningTask;
+use platform::system::clock;
 use serde::{Deserialize, Serialize};
 
 use super::live::{self, LiveQuestion, TASKS_PER_QUESTION};

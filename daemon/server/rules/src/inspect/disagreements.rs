@@ -1,7 +1,7 @@
 //! Finds the nodes whose results differ between members, although these get the same points.
 
+use dataplane::definition::script::CheckedScript;
 use model::Str;
-use runtime::definition::script::CheckedScript;
 
 use crate::tasks::Tasks;
 

@@ -3,11 +3,11 @@
 
 use std::collections::BTreeSet;
 
+use dataplane::definition::{Dbrp, TaskDefinition, script};
+use dataplane::influxdb::inventory::Inventory;
 use engine::{Filter, Plan};
 use model::nearest;
 use receiver::{Action, Sections};
-use runtime::definition::{Dbrp, TaskDefinition, script};
-use runtime::influxdb::inventory::Inventory;
 use tokio::task::block_in_place;
 
 use crate::tasks::Tasks;

@@ -4,14 +4,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use client::task::{Arrivals, EventTime, Usage};
-use host::system::clock;
+use dataplane::cluster::ask::ask;
+use dataplane::definition::{TaskError, TaskResult};
+use dataplane::runner::workers::RunningTask;
 use member::{Callee, Member};
 use model::Str;
 use notify::Selector;
+use platform::system::clock;
 use rpc::{Call, Question};
-use runtime::cluster::ask::ask;
-use runtime::definition::{TaskError, TaskResult};
-use runtime::runner::workers::RunningTask;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value as Json, json};

@@ -3,11 +3,11 @@
 
 use client::task::{Arrivals, EventTime, Usage};
 use client::vars;
+use dataplane::definition::{TaskDefinition, TaskError, TaskResult};
+use dataplane::runner::workers::RunningTask;
 use engine::{JudgedValues, NodeOutline, Plan};
-use host::system::clock;
 use model::{Str, Time};
-use runtime::definition::{TaskDefinition, TaskError, TaskResult};
-use runtime::runner::workers::RunningTask;
+use platform::system::clock;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value as Json};
 
@@ -134,7 +134,7 @@ fn unmatched(tasks: &Tasks, id: &str) -> Option<Unmatched> {
 /// values.
 ///
 /// # Errors
-/// Those of [`Runner::plan`](runtime::runner::Runner::plan).
+/// Those of [`Runner::plan`](dataplane::runner::Runner::plan).
 pub fn plan_with_vars(
     tasks: &Tasks,
     task: &TaskDefinition,

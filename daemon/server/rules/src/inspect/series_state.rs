@@ -3,11 +3,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use dataplane::definition::TaskResult;
+use dataplane::runner::workers::RunningTask;
 use engine::{DroppedSeries, GroupState, SeriesKey, Task};
-use host::system::clock;
 use model::{Duration, Str, Tags, Time};
-use runtime::definition::TaskResult;
-use runtime::runner::workers::RunningTask;
+use platform::system::clock;
 use serde::{Deserialize, Serialize};
 
 use super::live::{self, LiveQuestion};

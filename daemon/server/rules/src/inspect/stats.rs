@@ -2,7 +2,7 @@
 
 use client::task::EventTime;
 use engine::{DroppedSeries, NodeStats, Task, TaskStats};
-use host::system::clock;
+use platform::system::clock;
 use serde_json::{Map, Value as Json, json};
 
 /// Renders the `event-time` field of a running task, unless there is nothing to say.

@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 use client::task::Usage;
-use host::system::clock;
+use dataplane::runner::workers::RunningTask;
 use model::Str;
-use runtime::runner::workers::RunningTask;
+use platform::system::clock;
 
 use crate::tasks::Tasks;
 

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use engine::Budget;
-use host::system::cpu;
 use model::ByteSize;
+use platform::system::cpu;
 use replay::Backtest;
 
 use crate::tasks::memory_limit::Usage;

@@ -4,11 +4,11 @@
 use std::collections::BTreeMap;
 
 use client::vars;
+use dataplane::definition::{Dbrp, TaskDefinition, TaskKind, TaskStatus, check_id, script};
+use dataplane::runner::Runner;
 use engine::{Definition, Plan};
-use host::access::auth::exec_permission::HostRight;
-use host::system::clock;
-use runtime::definition::{Dbrp, TaskDefinition, TaskKind, TaskStatus, check_id, script};
-use runtime::runner::Runner;
+use platform::access::auth::exec_permission::HostRight;
+use platform::system::clock;
 use serde_json::{Map, Value as Json};
 use tick::ast::Program;
 use tick::{Diagnostic, TaskType, Var};

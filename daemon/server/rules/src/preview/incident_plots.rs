@@ -8,12 +8,12 @@ use std::sync::Arc;
 use std::time::{Duration as Elapsed, Instant};
 
 use backtest::Reads;
+use dataplane::definition::TaskDefinition;
 use engine::Plan;
-use host::system::{clock, panics};
 use model::{Duration, Str, Tags, Time};
 use parking_lot::Mutex;
+use platform::system::{clock, panics};
 use replay::Timeline;
-use runtime::definition::TaskDefinition;
 use tokio::runtime::Handle;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 

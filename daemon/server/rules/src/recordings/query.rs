@@ -3,10 +3,10 @@
 
 use std::path::Path;
 
+use dataplane::definition::{TaskDefinition, TaskError, TaskKind, TaskResult};
+use dataplane::influxdb::query::{query, query_in_parts};
 use engine::{PastQueries, Query, Series, UserQuery};
 use model::{BatchPoint, Dimensions, Hashes, Point, Time};
-use runtime::definition::{TaskDefinition, TaskError, TaskKind, TaskResult};
-use runtime::influxdb::query::{query, query_in_parts};
 
 use super::Recordings;
 use super::batch_file::BatchWriter;

@@ -6,11 +6,11 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
-use host::store::{Store, StoreError, Table};
-use host::system::{audit, clock, panics};
+use dataplane::definition::{TaskError, TaskResult};
 use model::Time;
 use parking_lot::{Condvar, Mutex};
-use runtime::definition::{TaskError, TaskResult};
+use platform::store::{Store, StoreError, Table};
+use platform::system::{audit, clock, panics};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 

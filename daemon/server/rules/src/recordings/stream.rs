@@ -4,12 +4,12 @@ use std::path::Path;
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, Sender};
 
+use dataplane::input::ingest::Inbox;
+use dataplane::input::task_queue::TaskQueue;
 use engine::{Seen, SeriesKey, TaskKey};
-use host::system::clock;
 use model::{Duration, Time};
+use platform::system::clock;
 use replica::{Points, Polled};
-use runtime::input::ingest::Inbox;
-use runtime::input::task_queue::TaskQueue;
 
 use super::runs::{POLL, RunControl, RunResult};
 use super::stream_file::PointWriter;
@@ -101,9 +101,9 @@ fn is_new(point: &model::Point, polled: Option<Polled>, seen: &mut Seen) -> bool
 mod tests {
     use std::sync::mpsc::channel;
 
+    use dataplane::input::task_queue::{MAX_DELAY, QUEUE_BYTES};
     use model::line_protocol::{self, Interner, Precision};
     use replica::Logged;
-    use runtime::input::task_queue::{MAX_DELAY, QUEUE_BYTES};
 
     use super::super::stream_file::PointReader;
     use super::*;

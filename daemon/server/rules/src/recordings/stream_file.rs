@@ -9,9 +9,9 @@ use std::sync::Arc;
 use flate2::Compression;
 use flate2::read::MultiGzDecoder;
 use flate2::write::GzEncoder;
-use host::access::listener::BODY_LIMIT;
 use model::line_protocol::{self, Interner, Precision};
 use model::{Point, Str, Time};
+use platform::access::listener::BODY_LIMIT;
 
 use super::disk_reserve::RecordingFile;
 

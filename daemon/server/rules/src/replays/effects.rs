@@ -5,15 +5,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use alert::{Event, EventState};
+use dataplane::cluster::member_handle::QueuedEvents;
+use dataplane::input::loopback::LoopbackPoints;
+use dataplane::runner::effects::TaskHost;
+use dataplane::runner::udf::Agent;
+use dataplane::runner::workers::log_entry;
 use engine::{Answer, Effect, World};
 use member::Input;
 use model::{Str, Time};
 use replay::Host;
-use runtime::cluster::member_handle::QueuedEvents;
-use runtime::input::loopback::LoopbackPoints;
-use runtime::runner::effects::TaskHost;
-use runtime::runner::udf::Agent;
-use runtime::runner::workers::log_entry;
 
 use super::play::Job;
 

@@ -6,13 +6,13 @@ use std::sync::Arc;
 use std::sync::mpsc::{Receiver, Sender};
 use std::time::Duration as Elapsed;
 
+use dataplane::definition::{TaskDefinition, TaskKind};
+use dataplane::runner::udf::{Agent, Wake};
 use engine::{Inhibitors, Settings, Task};
-use host::system::clock;
 use member::{Input, TaskStarted};
 use model::{Batch, BatchPoint, Duration, Point, Time};
+use platform::system::clock;
 use replay::Player;
-use runtime::definition::{TaskDefinition, TaskKind};
-use runtime::runner::udf::{Agent, Wake};
 use serde_json::Value as Json;
 use xxhash_rust::xxh3::xxh3_64;
 

@@ -6,13 +6,13 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use alert::{CurrentAlert, HandlerSpec};
+use dataplane::cluster::ask::ask;
+use dataplane::definition::TaskDefinition;
+use dataplane::runner::inline_handlers;
 use futures::future::join_all;
 use member::{Ending, Input, Member};
 use model::Str;
 use rpc::{Question, SpecKey};
-use runtime::cluster::ask::ask;
-use runtime::definition::TaskDefinition;
-use runtime::runner::inline_handlers;
 use serde_json::json;
 
 use super::{Tasks, loaded};

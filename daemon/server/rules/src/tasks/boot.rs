@@ -5,9 +5,9 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::thread;
 
+use dataplane::definition::TaskDefinition;
+use dataplane::runner::Occasion;
 use futures::{StreamExt as _, stream};
-use runtime::definition::TaskDefinition;
-use runtime::runner::Occasion;
 use tokio::runtime::Handle;
 use tokio::task::block_in_place;
 

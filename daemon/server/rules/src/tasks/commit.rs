@@ -4,11 +4,11 @@
 
 use std::sync::Arc;
 
-use host::store::{Change, StoreError};
-use host::system::audit::Actor;
+use dataplane::definition::{TaskDefinition, TaskResult, TaskStatus, TaskTemplate};
+use dataplane::runner::StopReason;
 use notify::Activity;
-use runtime::definition::{TaskDefinition, TaskResult, TaskStatus, TaskTemplate};
-use runtime::runner::StopReason;
+use platform::store::{Change, StoreError};
+use platform::system::audit::Actor;
 
 use super::shared::MapEntry;
 use super::{REPLACED, TASKS, TEMPLATES, Tasks, edit_history};

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
+use dataplane::definition::{TaskDefinition, TaskStatus};
 use model::Duration;
 use notify::{EditVerb, RuleEdit};
-use runtime::definition::{TaskDefinition, TaskStatus};
 use serde_json::{Map, Value as Json};
 
 /// The changes that are recorded of one edit.

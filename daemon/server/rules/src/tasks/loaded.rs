@@ -3,8 +3,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use host::store::{Store, StoreError, Table};
 use member::{Member, SeenFile};
+use platform::store::{Store, StoreError, Table};
 use rpc::SpecKey;
 use serde::{Deserialize, Serialize};
 

@@ -10,12 +10,12 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use dataplane::runner::workers::{Job, RunningTask};
+use dataplane::runner::{INSPECT_CHUNK, StopReason};
 use engine::{Budget, Measurement, Shed};
-use host::system::{clock, memory};
 use member::Input;
 use model::{ByteSize, Str, Time};
-use runtime::runner::workers::{Job, RunningTask};
-use runtime::runner::{INSPECT_CHUNK, StopReason};
+use platform::system::{clock, memory};
 use tokio::sync::oneshot;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};

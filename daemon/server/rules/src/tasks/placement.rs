@@ -8,12 +8,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use alert::AnonymousTopic;
+use dataplane::definition::TaskDefinition;
+use dataplane::runner::Occasion;
 use futures::future::join_all;
 use member::{Callee, Input, Member};
 use model::Str;
 use rpc::SpecKey;
-use runtime::definition::TaskDefinition;
-use runtime::runner::Occasion;
 use tokio::time::{sleep, timeout};
 
 use super::start::log_failure;

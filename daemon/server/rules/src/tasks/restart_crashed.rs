@@ -4,14 +4,14 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use host::store::crashes::Crashes;
-use host::system::clock;
-use host::system::panics::Panic;
+use dataplane::definition::TaskStatus;
+use dataplane::runner::workers::{CrashedTask, Job};
+use dataplane::runner::{Occasion, StopReason};
 use member::Input;
 use model::Time;
-use runtime::definition::TaskStatus;
-use runtime::runner::workers::{CrashedTask, Job};
-use runtime::runner::{Occasion, StopReason};
+use platform::store::crashes::Crashes;
+use platform::system::clock;
+use platform::system::panics::Panic;
 use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::time::{Instant, sleep_until};
 

@@ -8,11 +8,11 @@ use std::collections::BTreeSet;
 use std::mem;
 use std::sync::Arc;
 
+use dataplane::definition::{TaskDefinition, TaskResult, TaskTemplate, script};
 use member::{Command, Input, Member};
 use model::{Str, Time};
 use parking_lot::Mutex;
 use rpc::SpecKey;
-use runtime::definition::{TaskDefinition, TaskResult, TaskTemplate, script};
 use serde::Serialize;
 use serde_json::json;
 use tokio::sync::Notify;

@@ -3,9 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use host::system::clock;
-use runtime::definition::{TaskDefinition, TaskStatus};
-use runtime::runner::disabled::KEPT_FOR;
+use dataplane::definition::{TaskDefinition, TaskStatus};
+use dataplane::runner::disabled::KEPT_FOR;
+use platform::system::clock;
 
 use super::{RunState, Tasks};
 

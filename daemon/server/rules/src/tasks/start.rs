@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use host::store::Change;
+use dataplane::definition::{TaskResult, TaskStatus};
+use dataplane::runner::{Occasion, StopReason};
 use member::Input;
-use runtime::definition::{TaskResult, TaskStatus};
-use runtime::runner::{Occasion, StopReason};
+use platform::store::Change;
 
 use super::{REPLACED, RunState, Tasks};
 
@@ -75,7 +75,7 @@ impl Tasks {
         started
     }
 
-    /// Restarts every running task, so that it sees the current [`runtime::runner::ClusterInfo`].
+    /// Restarts every running task, so that it sees the current [`dataplane::runner::ClusterInfo`].
     pub async fn restart_running(&self) {
         let _changing = self.changing.lock().await;
         for id in self.runner.running() {

@@ -5,9 +5,9 @@ use app::App;
 use app::status::alerts::{AlertSnapshot, ListedAlert, Selection};
 use axum::extract::{Extension, Path};
 use client::alerts::{Alert, AlertList, AlertState};
-use host::access::auth::permissions::Caller;
-use host::access::auth::permissions::Needs::{Api, Read};
 use model::Str;
+use platform::access::auth::permissions::Caller;
+use platform::access::auth::permissions::Needs::{Api, Read};
 use rules::end_alerts;
 use serde_json::json;
 

@@ -3,8 +3,8 @@
 use axum::Extension;
 use axum::body::Bytes;
 use client::apply::ApplyRequest;
-use host::access::auth::exec_permission::HostRight;
-use host::system::audit::Actor;
+use platform::access::auth::exec_permission::HostRight;
+use platform::system::audit::Actor;
 use rules::deploy::apply::apply;
 
 use super::AppState;

@@ -2,7 +2,7 @@
 
 use app::status::statistics::sets::collect;
 use app::status::statistics::totals;
-use host::system::memory;
+use platform::system::memory;
 use serde_json::{Map, Value as Json, json};
 
 use super::AppState;
@@ -22,7 +22,7 @@ pub(super) async fn vars(app: AppState) -> ApiResult {
     vars["platform"] = json!("OSS");
     vars["product"] = json!("kapacitor");
     vars["server_id"] = json!(app.member_id);
-    vars["version"] = json!(host::VERSION);
+    vars["version"] = json!(platform::VERSION);
     vars.as_object_mut().expect("an object").sort_keys();
     Ok(tokio::task::block_in_place(|| ok(&vars)))
 }

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use app::explain::{ExplainError, Question, explain};
-use host::system::clock;
 use model::{Tags, Time};
+use platform::system::clock;
 
 use super::AppState;
 use super::history::parse_time;

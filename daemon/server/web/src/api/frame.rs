@@ -8,8 +8,8 @@ use axum::extract::Request;
 use axum::http::uri::Authority;
 use axum::http::{HeaderValue, Method, StatusCode, Uri, header};
 use axum::response::{IntoResponse as _, Response};
-use host::access::listener::bodies;
-use host::system::{clock, fault_injection};
+use platform::access::listener::bodies;
+use platform::system::{clock, fault_injection};
 use uuid::Uuid;
 
 use super::response::{ApiError, ApiResult, raw};

@@ -6,11 +6,11 @@ use std::sync::Arc;
 use alert::{AlertGroup, Body, Details, Event, GroupedAlert, HandlerName, Level};
 use app::App;
 use axum::extract::{Extension, Path};
-use host::access::auth::permissions::Caller;
-use host::system::{audit, clock};
+use dataplane::output::deliver::secrets::redact;
 use model::Str;
 use notify::{Handler, Outcome};
-use runtime::output::deliver::secrets::redact;
+use platform::access::auth::permissions::Caller;
+use platform::system::{audit, clock};
 use serde_json::json;
 
 use super::AppState;

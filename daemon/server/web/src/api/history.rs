@@ -1,9 +1,9 @@
 //! `GET /history`: the history of alerts, merged from all members.
 
 use app::status::history;
-use host::system::clock;
 use model::Time;
 use notify::HistoryQuery;
+use platform::system::clock;
 
 use super::AppState;
 use super::request::Params;

@@ -4,11 +4,11 @@
 use axum::Extension;
 use axum::body::Body;
 use axum::response::IntoResponse as _;
+use dataplane::influxdb::query::{QueryError, relay};
 use engine::Query;
 use futures::StreamExt as _;
-use host::system::audit;
 use influx::Refusal::{DatabaseNotFound, NotImplemented, TooMuchData};
-use runtime::influxdb::query::{QueryError, relay};
+use platform::system::audit;
 use serde_json::json;
 use tokio::sync::Semaphore;
 

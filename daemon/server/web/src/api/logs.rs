@@ -9,9 +9,9 @@ use axum::Extension;
 use axum::body::Body;
 use axum::http::{HeaderMap, header};
 use axum::response::IntoResponse as _;
+use dataplane::cluster::remote_log::{LogPoll, POLL_INTERVAL};
 use futures::{StreamExt as _, stream};
-use host::system::logging::{Filter, Format};
-use runtime::cluster::remote_log::{LogPoll, POLL_INTERVAL};
+use platform::system::logging::{Filter, Format};
 
 use super::AppState;
 use super::request::Params;

@@ -12,13 +12,13 @@ use app::App;
 use app::status::alerts::selects_all;
 use app::status::problems::Problems;
 use axum::Extension;
+use dataplane::influxdb::write::WriteStatus;
+use dataplane::input::task_queue::TaskQueue;
+use dataplane::input::udp::UdpCounts;
+use dataplane::runner::workers::RunningTask;
 use engine::{DropReason, NodeStats};
-use host::system::{clock, cpu, memory};
 use member::{ClusterView, Counters, Member};
-use runtime::influxdb::write::WriteStatus;
-use runtime::input::task_queue::TaskQueue;
-use runtime::input::udp::UdpCounts;
-use runtime::runner::workers::RunningTask;
+use platform::system::{clock, cpu, memory};
 
 use super::AppState;
 use super::prometheus_format::Families;
@@ -43,7 +43,7 @@ pub(super) async fn metrics(app: AppState, problems: Extension<Arc<Problems>>) -
 
 fn process(out: &mut Families, app: &App, problems: &Problems) {
     out.gauge("kapacitor_build_info", "Version of this member; always 1.")
-        .by("version", [(host::VERSION, 1)]);
+        .by("version", [(platform::VERSION, 1)]);
     out.gauge("kapacitor_resident_memory_bytes", "Resident memory of the process.")
         .value(memory::resident());
     out.counter("kapacitor_cpu_seconds_total", "CPU time of the process.")

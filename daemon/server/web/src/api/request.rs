@@ -6,8 +6,8 @@ use std::convert::Infallible;
 use axum::extract::FromRequestParts;
 use axum::http::Uri;
 use axum::http::request::Parts;
-use host::system::text_file::without_mark;
 use notify::Selector;
+use platform::system::text_file::without_mark;
 use serde::de::{DeserializeOwned, IgnoredAny};
 
 use super::response::{ApiError, ApiResult};

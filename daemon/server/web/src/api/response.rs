@@ -3,8 +3,8 @@
 use axum::body::Body;
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
-use runtime::cluster::member_handle::Gone;
-use runtime::definition::TaskError;
+use dataplane::cluster::member_handle::Gone;
+use dataplane::definition::TaskError;
 use serde::Serialize;
 use serde_json::json;
 

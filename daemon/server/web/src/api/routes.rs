@@ -9,7 +9,7 @@ use axum::Extension;
 use axum::handler::Handler;
 use axum::http::Method;
 use axum::routing::{MethodFilter, MethodRouter, on};
-use host::access::auth::permissions::Needs::{
+use platform::access::auth::permissions::Needs::{
     self, Admin, Any, Api, ConfigApi, Nothing, Read, Silence, Subscription, WritePoints,
 };
 

@@ -7,9 +7,9 @@ use axum::Extension;
 use axum::body::Bytes;
 use axum::http::StatusCode;
 use axum::response::Response;
-use host::access::auth::permissions::{Caller, Needs};
-use host::system::audit;
 use member::Readiness;
+use platform::access::auth::permissions::{Caller, Needs};
+use platform::system::audit;
 use serde::Deserialize;
 use serde_json::json;
 

@@ -7,10 +7,10 @@ use alert::Glob;
 use app::App;
 use axum::body::Bytes;
 use axum::extract::{OriginalUri, Path, State};
-use host::system::{audit, clock};
+use dataplane::influxdb::Clients;
 use notify::Outcome;
+use platform::system::{audit, clock};
 use receiver::{HandlerKind, KINDS};
-use runtime::influxdb::Clients;
 use serde_json::{Map, Value, json};
 
 use super::link::Link;

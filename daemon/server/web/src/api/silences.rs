@@ -5,11 +5,11 @@ use app::App;
 use app::status::alerts::{AlertSnapshot, selects_all};
 use axum::body::Bytes;
 use axum::extract::{Extension, Path};
-use host::access::auth::permissions::{Caller, Needs};
-use host::system::clock;
 use member::{Command, Member};
 use model::{Duration, Time};
 use notify::{EditedSilence, Silence, SilenceEdit};
+use platform::access::auth::permissions::{Caller, Needs};
+use platform::system::clock;
 use rpc::SpecKey;
 use serde_json::json;
 

@@ -10,13 +10,13 @@ use alert::{AnonymousTopic, CurrentAlert, Level};
 use app::App;
 use axum::Extension;
 use axum::response::Redirect;
-use host::access::auth::permissions::{Caller, Identity, Needs};
-use host::system::clock;
+use dataplane::definition::TaskDefinition;
 use maud::{Markup, html};
 use model::Time;
 use notify::{Acknowledgement, AlertRecord};
+use platform::access::auth::permissions::{Caller, Identity, Needs};
+use platform::system::clock;
 use rules::inspect::overview::{InspectionRequest, TaskInspection};
-use runtime::definition::TaskDefinition;
 use tokio::task::block_in_place;
 
 use self::story::Story;

@@ -7,10 +7,10 @@ use app::status::alerts::{AlertSnapshot, ListedAlert, Selection};
 use app::status::problems::{ClusterProblem, Idle, Problems};
 use axum::Extension;
 use client::alerts::AlertState;
-use host::access::auth::permissions::Caller;
 use maud::{Markup, html};
 use model::Time;
 use notify::Selector;
+use platform::access::auth::permissions::Caller;
 
 use super::filter::AlertFilter;
 use super::groups::{GroupedBy, Grouping, ListedGroup, TagCounts};

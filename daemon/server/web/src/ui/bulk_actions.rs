@@ -7,8 +7,8 @@ use app::status::alerts::{AlertSnapshot, ListedAlert, Selection};
 use axum::Extension;
 use axum::response::Redirect;
 use client::alerts::AlertState;
-use host::access::auth::permissions::Caller;
 use maud::{Markup, html};
+use platform::access::auth::permissions::Caller;
 use rules::end_alerts;
 
 use super::filter::AlertFilter;

@@ -2,10 +2,10 @@
 
 use axum::Extension;
 use axum::response::Redirect;
-use host::access::auth::permissions::Caller;
 use maud::{Markup, html};
 use model::{Duration, Time};
 use notify::{Silence, SilenceEdit};
+use platform::access::auth::permissions::Caller;
 
 use super::filter::parse_selector;
 use super::new_silence_view::{parse_periods, parse_time};

@@ -14,10 +14,10 @@ use axum::extract::{FromRequest, Request};
 use axum::http::{StatusCode, header};
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use host::access::auth::permissions::Caller;
-use host::system::clock;
 use maud::{Markup, html};
 use model::{Duration, Time};
+use platform::access::auth::permissions::Caller;
+use platform::system::clock;
 use ring::hmac;
 
 use super::PageResult;

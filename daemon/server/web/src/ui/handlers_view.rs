@@ -9,11 +9,11 @@ use std::sync::Arc;
 use alert::{HandlerName, HandlerSpec};
 use app::status::history;
 use axum::Extension;
-use host::access::auth::permissions::Caller;
-use host::system::clock;
 use maud::{Markup, html};
 use member::Member;
 use notify::{AlertRecord, DeliveryRecord, DeliveryState, HistoryQuery};
+use platform::access::auth::permissions::Caller;
+use platform::system::clock;
 use receiver::Sections;
 
 use self::destination::destination;

@@ -9,12 +9,12 @@ use app::App;
 use app::status::incidents;
 use axum::Extension;
 use axum::response::Redirect;
-use host::access::auth::permissions::Caller;
-use host::system::clock;
 use maud::{Markup, html};
 use member::Member;
 use model::{Duration, Str, Time};
 use notify::{AlertRecord, History, Incident, IncidentQuery, IncidentScope, Selector};
+use platform::access::auth::permissions::Caller;
+use platform::system::clock;
 
 use super::filter::parse_selector;
 use super::layout::{self, Tab, card, first_row, paged};

@@ -2,9 +2,9 @@
 
 use app::App;
 use axum::response::Response;
-use host::system::clock;
 use maud::{DOCTYPE, Markup, html};
 use member::Member;
+use platform::system::clock;
 
 use super::text::{PARAGRAPH, address, cut, moment, number};
 use super::{PageResult, with_headers};
@@ -62,7 +62,7 @@ pub(super) async fn page(app: &App, tab: Tab, title: &str, content: Markup) -> P
         footer {
             "Updated " (moment(now))
             @if let Some(me) = me { " · " (me.addresses.api) }
-            " · version " (host::VERSION)
+            " · version " (platform::VERSION)
         }
     };
     Ok(document(title, &navigation, &content, &footer))

@@ -8,11 +8,11 @@ use app::status::alerts::AlertSnapshot;
 use axum::Extension;
 use axum::http::{HeaderMap, header};
 use axum::response::Redirect;
-use host::access::auth::permissions::Caller;
-use host::system::clock;
 use maud::{Markup, html};
 use model::{Duration, Time};
 use notify::{Field, Selector, Silence};
+use platform::access::auth::permissions::Caller;
+use platform::system::clock;
 
 use super::filter::parse_selector;
 use super::layout::{self, Tab, first_row, paged};

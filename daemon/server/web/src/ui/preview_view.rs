@@ -19,14 +19,14 @@ use app::App;
 use axum::Extension;
 use axum::body::{Body, Bytes, to_bytes};
 use axum::response::{IntoResponse as _, Response};
+use dataplane::definition::TaskDefinition;
 use futures::stream;
-use host::access::auth::exec_permission::HostRight;
-use host::access::auth::permissions::Caller;
-use host::system::audit;
 use maud::{Markup, html};
+use platform::access::auth::exec_permission::HostRight;
+use platform::access::auth::permissions::Caller;
+use platform::system::audit;
 use rules::preview::Preview;
 use rules::preview::draft::{Mistake, Place};
-use runtime::definition::TaskDefinition;
 use tokio::task::block_in_place;
 use tokio::time::timeout;
 

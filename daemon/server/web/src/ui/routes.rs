@@ -4,7 +4,7 @@ use axum::extract::{DefaultBodyLimit, Request};
 use axum::http::{HeaderValue, Method, StatusCode};
 use axum::middleware::{Next, from_fn};
 use axum::response::{IntoResponse, Redirect, Response};
-use host::access::auth::permissions::Needs::{Api, Read, Silence};
+use platform::access::auth::permissions::Needs::{Api, Read, Silence};
 
 use super::filter::AlertFilter;
 use super::{

@@ -10,10 +10,10 @@ use app::status::alerts::{AlertSnapshot, ListedAlert, Selection};
 use axum::Extension;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse as _, Redirect, Response};
-use host::access::auth::permissions::Caller;
 use maud::{Markup, html};
 use model::{Duration, Str, Time};
 use notify::{Selector, Silence};
+use platform::access::auth::permissions::Caller;
 use tokio::task::block_in_place;
 
 use super::filter::AlertFilter;

@@ -5,9 +5,9 @@ use std::cmp::Reverse;
 use app::status::alerts::AlertSnapshot;
 use axum::Extension;
 use axum::response::Redirect;
-use host::access::auth::permissions::Caller;
 use maud::{Markup, html};
 use notify::Silence;
+use platform::access::auth::permissions::Caller;
 
 use super::layout::{self, Tab, first_row, paged};
 use super::new_silence_view::{patterns, preview_address};

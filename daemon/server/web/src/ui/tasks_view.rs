@@ -6,12 +6,12 @@ use std::collections::BTreeMap;
 use app::App;
 use app::status::alerts::{AlertSnapshot, ListedAlert, Selection};
 use client::task::Usage;
+use dataplane::definition::{TaskDefinition, TaskKind, TaskStatus};
 use futures::future::join_all;
 use maud::{Markup, html};
 use notify::Selector;
 use rules::inspect;
 use rules::inspect::overview::{InspectionRequest, TaskInspection};
-use runtime::definition::{TaskDefinition, TaskKind, TaskStatus};
 
 use super::filter::{AlertFilter, contains, search_words};
 use super::layout::{self, PAGE_ROWS, Tab, first_row, paged, task_address};

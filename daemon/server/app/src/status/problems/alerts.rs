@@ -5,16 +5,16 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use alert::{Body, CurrentAlert, Details, Event, Level, Position, Series, Source};
-use host::system::clock;
+use dataplane::cluster::member_handle::Gone;
 use member::Member;
 use model::{Str, Time};
-use runtime::cluster::member_handle::Gone;
+use platform::system::clock;
 
 use super::ClusterProblem;
 use super::kinds::{KINDS, MUTED, RECEIVER, RESTART, RESTORED};
 use crate::App;
 
-pub(crate) const TOPIC: &str = runtime::PROBLEMS_TOPIC;
+pub(crate) const TOPIC: &str = dataplane::PROBLEMS_TOPIC;
 
 /// An alert ends when its problem has been gone for this long.
 const QUIET_TIME: Duration = Duration::from_secs(10);

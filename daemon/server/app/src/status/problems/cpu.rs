@@ -3,10 +3,10 @@
 use std::fmt;
 use std::time::Duration;
 
+use dataplane::runner::workers::{Load, Worker};
 use futures::future::join_all;
-use host::system::{clock, cpu};
 use model::Str;
-use runtime::runner::workers::{Load, Worker};
+use platform::system::{clock, cpu};
 
 /// A shortage begins at this part of a limit.
 const SHORT_FROM: f64 = 0.8;

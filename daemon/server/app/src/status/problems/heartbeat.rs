@@ -8,11 +8,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use alert::{Body, Event, Level};
-use host::system::clock;
+use dataplane::cluster::member_handle::Gone;
 use member::Member;
 use notify::Outcome;
+use platform::system::clock;
 use receiver::Action;
-use runtime::cluster::member_handle::Gone;
 use serde_json::Map;
 
 use super::kinds::{MUTED, RECEIVER};

@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use dataplane::input::ingest::polls::PollError;
 use gossip::Status;
 use member::{Readiness, SharedId};
 use model::{Str, Time};
@@ -13,7 +14,6 @@ use rpc::SpecKey;
 use rules::deploy::load_directory::LoadError;
 use rules::inspect::findings::{Finding, FindingKind};
 use rules::tasks::restart_crashed::TaskCrashes;
-use runtime::input::ingest::polls::PollError;
 
 use super::REMEMBERED;
 use super::clocks::Skew;

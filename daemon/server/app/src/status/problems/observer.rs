@@ -7,19 +7,19 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use alert::HandlerSpec;
+use dataplane::cluster::member_handle::Gone;
+use dataplane::output::deliver::ATTEMPT_LIMIT;
+use dataplane::runner::workers::RunningTask;
 use gossip::Status;
-use host::config::check_protocols;
-use host::system::{clock, fault_injection};
 use member::{Member, MemberView, Readiness};
 use model::{MemberId, Str, Time};
+use platform::config::check_protocols;
+use platform::system::{clock, fault_injection};
 use receiver::Action;
 use rpc::SpecKey;
 use rules::inspect;
 use rules::inspect::disagreements::Disagreement;
 use rules::inspect::findings::{Finding, missing_section};
-use runtime::cluster::member_handle::Gone;
-use runtime::output::deliver::ATTEMPT_LIMIT;
-use runtime::runner::workers::RunningTask;
 use tokio::time::Instant;
 
 use super::Problems;

@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use host::system::clock;
+use dataplane::cluster::ask::ask_others;
 use member::Member;
 use model::{BootGeneration, MemberId, Str, Time};
+use platform::system::clock;
 use rpc::{Answer, Call, Question, Refusal, Reply};
-use runtime::cluster::ask::ask_others;
 
 use super::clocks::{Comparison, Reading};
 use super::{Problems, Report};

@@ -3,11 +3,11 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use alert::{Glob, Level};
-use host::system::clock;
+use dataplane::cluster::member_handle::Gone;
 use member::Member;
 use model::ClusterId;
+use platform::system::clock;
 use rules::inspect::stats::with_node_counters;
-use runtime::cluster::member_handle::Gone;
 use serde_json::{Value as Json, json};
 
 use crate::App;

@@ -7,12 +7,12 @@ use std::sync::Arc;
 
 use alert::HandlerSpec;
 use client::folder::{describe_error, hide_options};
+use dataplane::definition::{TaskError, TaskResult};
+use dataplane::runner::Runner;
 use member::{Command, Member};
 use notify::Handler;
 use receiver::Action;
 use rpc::{SpecKey, SpecState};
-use runtime::definition::{TaskError, TaskResult};
-use runtime::runner::Runner;
 
 use super::report::{Files, Report};
 use super::scope::{Origin, Scope, check_size};

@@ -1,8 +1,8 @@
 //! Renders tasks and templates as the text that `kapacitor apply` compares: one line for each
 //! setting, then the script.
 
+use dataplane::definition::{TaskDefinition, TaskStatus, TaskTemplate, script};
 use model::Duration;
-use runtime::definition::{TaskDefinition, TaskStatus, TaskTemplate, script};
 use serde_json::Value as Json;
 
 pub(super) fn template(template: &TaskTemplate) -> String {

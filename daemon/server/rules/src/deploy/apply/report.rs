@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt::Display;
 
 use client::apply::{Applied, Change};
-use runtime::definition::{TaskError, TaskResult};
+use dataplane::definition::{TaskError, TaskResult};
 
 /// Maximum number of errors in a response.
 const MAX_ERRORS: usize = 100;

@@ -4,10 +4,10 @@
 //! change by hand keeps it.
 
 use client::apply::ApplyRequest;
-use host::access::auth::exec_permission::HostRight;
+use dataplane::definition::{TaskError, TaskResult};
 use member::specs::{MAX_NAME_BYTES, MAX_VALUE_BYTES, SpecError};
+use platform::access::auth::exec_permission::HostRight;
 use rpc::SpecKey;
-use runtime::definition::{TaskError, TaskResult};
 
 use super::report::Report;
 

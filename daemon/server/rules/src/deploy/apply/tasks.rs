@@ -6,12 +6,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use client::apply::Rule;
-use engine::Plan;
-use host::access::auth::exec_permission::HostRight;
-use rpc::SpecKey;
-use runtime::definition::{
+use dataplane::definition::{
     TaskDefinition, TaskError, TaskRequest, TaskResult, TaskStatus, TaskTemplate, check_id,
 };
+use engine::Plan;
+use platform::access::auth::exec_permission::HostRight;
+use rpc::SpecKey;
 
 use super::render;
 use super::report::{Files, Report};

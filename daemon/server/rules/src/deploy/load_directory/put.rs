@@ -3,10 +3,10 @@
 //! A template and its tasks are validated separately, and a task keeps its old script until it is
 //! put, too. So one load can change both.
 
-use host::access::auth::exec_permission::HostRight;
-use runtime::definition::{
+use dataplane::definition::{
     TaskDefinition, TaskRequest, TaskResult, TaskStatus, TaskTemplate, check_id,
 };
+use platform::access::auth::exec_permission::HostRight;
 
 use crate::deploy::{task, template};
 use crate::tasks::Tasks;

@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use alert::CurrentAlert;
+use dataplane::definition::{TaskDefinition, TaskStatus};
 use member::OutOfReach;
-use runtime::definition::{TaskDefinition, TaskStatus};
 
 use crate::tasks::Tasks;
 

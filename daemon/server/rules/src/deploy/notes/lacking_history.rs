@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use host::system::clock;
+use dataplane::runner::workers::RunningTask;
 use model::Time;
+use platform::system::clock;
 use replica::TaskSpec;
-use runtime::runner::workers::RunningTask;
 use tokio::time::Instant;
 
 use crate::tasks::Tasks;

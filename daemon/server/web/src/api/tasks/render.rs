@@ -2,13 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use dataplane::definition::{TaskStatus, TaskTemplate, script};
 use member::Member;
 use model::Str;
 use rpc::ClusterState;
 use rules::inspect;
 use rules::inspect::live::{LiveFields, WantedFields};
 use rules::tasks::Tasks;
-use runtime::definition::{TaskStatus, TaskTemplate, script};
 use serde_json::{Value as Json, json};
 
 use crate::api::link::Link;

@@ -4,13 +4,13 @@ use alert::{CurrentAlert, Level};
 use app::App;
 use app::status::incidents;
 use engine::JudgedValues;
-use host::system::clock;
 use member::Member;
 use model::{Str, Time};
 use notify::{
     Acknowledgement, Activity, ActivityQuery, AlertRecord, DeliveryRecord, DeliveryState, Incident,
     IncidentQuery, IncidentScope, Silence, WaitReason,
 };
+use platform::system::clock;
 
 use crate::api::response::ApiError;
 use crate::ui::PageResult;

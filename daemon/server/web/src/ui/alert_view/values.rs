@@ -2,6 +2,7 @@
 
 use alert::Level;
 use app::App;
+use dataplane::definition::TaskDefinition;
 use engine::{JudgedField, JudgedValues};
 use maud::{Markup, html};
 use model::{Duration, Str, Time};
@@ -9,7 +10,6 @@ use notify::AlertRecord;
 use replay::{Plot, SLOTS, Timeline};
 use rules::inspect::overview::{TaskInspection, plan_with_vars};
 use rules::preview::incident_plots::{IncidentPlot, PlotRequest};
-use runtime::definition::TaskDefinition;
 
 use super::story::Story;
 use crate::ui::plot::{HEIGHT, MAX_THRESHOLDS, Scale, plot, short};

@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use host::access::auth::exec_permission::HostRight;
+use dataplane::definition::TaskDefinition;
 use maud::{Markup, html};
 use model::Duration;
+use platform::access::auth::exec_permission::HostRight;
 use rules::preview::draft::{self, Draft, Mistake, Place};
 use rules::tasks::Tasks;
-use runtime::definition::TaskDefinition;
 use tick::Var;
 
 use super::vars;

@@ -1,7 +1,7 @@
 //! The text that puts a draft into Git: files for `kapacitor apply`, or parts of resources.
 
+use dataplane::definition::{Dbrp, TaskDefinition, TaskStatus, script};
 use maud::{Markup, html};
-use runtime::definition::{Dbrp, TaskDefinition, TaskStatus, script};
 use serde_json::{Map, Value as Json, json};
 
 use super::vars;

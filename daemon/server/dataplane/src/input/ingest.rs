@@ -1,0 +1,561 @@
+//! Logs writes, and routes their points to the tasks that want them.
+
+mod invalid_lines;
+mod name_quota;
+mod newest;
+pub mod polls;
+mod received;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::hash::{Hash as _, Hasher as _};
+use std::sync::{Arc, LazyLock};
+
+use engine::{Index, TaskKey};
+use model::line_protocol::{self, Interner, LineErrors, Precision, Selection, Wanted};
+use model::{Point, Str, Tags, Time, Value};
+use parking_lot::{Mutex, RwLock, RwLockWriteGuard};
+use platform::system::clock;
+use replica::{Dbrp, Instant, Logged, Points, Polled, WriteLog, fingerprint};
+use rpc::{LogPosition, WriteKind};
+use rustc_hash::FxHasher;
+use tokio::time::timeout;
+
+use self::invalid_lines::InvalidLines;
+use self::newest::NewestPoints;
+use self::polls::Polls;
+use self::received::{PointCounts, Received};
+use super::loopback::quota::LoopbackQuota;
+use super::loopback::{LoopbackPoints, POINT_BYTES};
+use super::task_queue::{Admission, TaskQueue, WRITE_TIMEOUT};
+use super::write_log::SharedLog;
+
+/// Size of the interner pool: one for each write that is likely to run concurrently.
+static INTERNERS: LazyLock<usize> =
+    LazyLock::new(|| std::thread::available_parallelism().map_or(8, |cores| cores.get().min(8)));
+
+/// A poll reaches tasks in writes of at most this many points, so that full queues can slow it down.
+const POLLED_WRITE_POINTS: usize = 5_000;
+
+/// Takes the points of tasks: a worker, or a recording. Its methods must not block.
+pub trait Inbox: Send + Sync {
+    /// Takes points that the queue of the task has admitted.
+    fn take(&self, key: TaskKey, points: Points);
+    /// Takes the points of one write for several tasks, so that a thread need only be woken once.
+    fn take_all(&self, shares: Vec<(TaskKey, Points)>) {
+        for (key, points) in shares {
+            self.take(key, points);
+        }
+    }
+    /// Notes that the queue of the task has dropped points.
+    fn note_dropped(&self, key: TaskKey);
+}
+
+/// Where the points of a running task go.
+#[derive(Clone)]
+pub struct Target {
+    pub inbox: Arc<dyn Inbox>,
+    pub queue: Arc<TaskQueue>,
+}
+
+/// A reader of points that is not a task. It is disconnected when this is dropped.
+pub struct Tap {
+    ingest: Arc<Ingest>,
+    key: TaskKey,
+}
+
+impl Drop for Tap {
+    fn drop(&mut self) {
+        self.ingest.disconnect(self.key);
+    }
+}
+
+/// Parses writes and hands points to tasks.
+#[derive(Default)]
+pub struct Ingest {
+    default_retention_policy: String,
+    routes: RwLock<Routes>,
+    interners: Mutex<Vec<Interner>>,
+    /// The memory that each interner may take.
+    interner_bytes: Option<usize>,
+    received: Mutex<Received>,
+    pub(crate) newest: NewestPoints,
+    pub polls: Arc<Polls>,
+    pub invalid_lines: InvalidLines,
+    /// Databases for which the warning about a missing retention policy has been logged.
+    logged: Mutex<BTreeSet<Str>>,
+    pub write_log: Arc<SharedLog>,
+    /// Held while a write is logged and passed on, so that tasks get writes in the order of the
+    /// log.
+    order: Mutex<()>,
+    /// Shared by the writes that are between parsing and the log: see [`Ingest::hold_writes`].
+    under_way: RwLock<()>,
+    pub loopback_quota: Arc<LoopbackQuota>,
+}
+
+/// The outcome of a write.
+pub struct Written {
+    /// The number of valid lines, all of which were accepted.
+    pub points: usize,
+    pub errors: LineErrors,
+}
+
+#[derive(Default)]
+struct Routes {
+    index: Index,
+    targets: BTreeMap<TaskKey, Target>,
+}
+
+/// The points of one write for the tasks that share an inbox.
+struct Parcel<'a> {
+    inbox: &'a Arc<dyn Inbox>,
+    shares: Vec<(TaskKey, Points)>,
+}
+
+impl Ingest {
+    pub fn new(default_retention_policy: &str, write_log: Arc<SharedLog>) -> Self {
+        Self {
+            default_retention_policy: default_retention_policy.to_owned(),
+            write_log,
+            ..Self::default()
+        }
+    }
+
+    /// Bounds the memory of the parser's caches.
+    pub fn with_cache_bytes(self, bytes: usize) -> Self {
+        Self { interner_bytes: Some(bytes / *INTERNERS), ..self }
+    }
+
+    /// Waits until the writes that are under way are logged, and holds up new ones while the guard
+    /// lives. A task that is connected meanwhile gets all writes that are not in the log yet.
+    pub(crate) fn hold_writes(&self) -> RwLockWriteGuard<'_, ()> {
+        self.under_way.write()
+    }
+
+    /// Starts routing matching points to a task.
+    pub(crate) fn connect(
+        &self,
+        key: TaskKey,
+        dbrps: &[(Str, Str)],
+        wanted: &[engine::Filter],
+        target: Target,
+    ) {
+        let mut routes = self.routes.write();
+        routes.index.insert(key, dbrps, wanted);
+        routes.targets.insert(key, target);
+    }
+
+    /// Like `connect`, for as long as the result lives.
+    pub fn tap(
+        self: &Arc<Self>,
+        key: TaskKey,
+        dbrps: &[(Str, Str)],
+        wanted: &[engine::Filter],
+        target: Target,
+    ) -> Tap {
+        self.connect(key, dbrps, wanted, target);
+        Tap { ingest: self.clone(), key }
+    }
+
+    /// Stops routing points to a task.
+    pub(crate) fn disconnect(&self, key: TaskKey) {
+        let mut routes = self.routes.write();
+        routes.index.remove(key);
+        routes.targets.remove(&key);
+    }
+
+    /// The tag conditions under which the task is indexed.
+    pub(crate) fn conditions(&self, key: TaskKey) -> BTreeSet<String> {
+        self.routes.read().index.conditions(key)
+    }
+
+    /// Ingests the valid lines of a body of line protocol. Points without a timestamp get `now`.
+    pub(crate) async fn write(
+        &self,
+        kind: WriteKind,
+        database: &str,
+        retention_policy: &str,
+        precision: Precision,
+        now: Time,
+        body: impl AsRef<[u8]>,
+    ) -> Written {
+        let (written, full) = self.route(kind, database, retention_policy, precision, now, body);
+        wait_for_room(full).await;
+        written
+    }
+
+    /// The part of [`Self::write`] that waits for no task. It also returns the queues that are
+    /// full.
+    fn route(
+        &self,
+        kind: WriteKind,
+        database: &str,
+        retention_policy: &str,
+        precision: Precision,
+        now: Time,
+        body: impl AsRef<[u8]>,
+    ) -> (Written, Vec<Arc<TaskQueue>>) {
+        let _under_way = self.under_way.read();
+        let dbrp = self.dbrp(database, retention_policy);
+        let (database, policy) = &dbrp;
+        let Selection { points, measurements, uses_default_time, errors, .. } =
+            self.parse(database, policy, precision, now, body.as_ref());
+        let taken: usize = measurements.iter().map(|measurement| measurement.lines).sum();
+        let bytes = body.as_ref().len() * points.len() / taken.max(1);
+        let seed = precision.nanos() ^ if uses_default_time { now.0 } else { 0 };
+        let write = self.is_logged(&dbrp).then(|| fingerprint(&dbrp, seed as u64, body.as_ref()));
+        // The body may be large, and passing its points on takes time.
+        drop(body);
+        if kind != WriteKind::Local {
+            self.newest.note(&dbrp, &measurements, clock::now());
+        }
+        self.count(&dbrp, measurements.iter().map(|counted| (&counted.name, counted.lines)));
+        if retention_policy.is_empty()
+            && let Some(warning) = self.missed(database, policy)
+        {
+            tracing::warn!(service = "http", "{warning}");
+        }
+        self.polls.note_pushed(&dbrp, &points);
+        let full = write.map(|write| {
+            self.distribute(&dbrp, points, bytes, |log, now| log.add(now, &dbrp, kind, write))
+        });
+        (Written { points: taken, errors }, full.unwrap_or_default())
+    }
+
+    /// The destination of a write, whose retention policy may be empty.
+    pub(crate) fn dbrp(&self, database: &str, retention_policy: &str) -> Dbrp {
+        let policy = match retention_policy {
+            "" => self.default_retention_policy.as_str(),
+            given => given,
+        };
+        (database.into(), policy.into())
+    }
+
+    /// Ingests the points of a poll, which must be in order of time.
+    pub(crate) async fn take_polled(&self, dbrp: &Dbrp, polled: Polled, points: &[Arc<Point>]) {
+        for write in points.chunks(POLLED_WRITE_POINTS) {
+            let add = |log: &mut WriteLog, now| log.add_polled(now, dbrp, polled);
+            wait_for_room(self.distribute(dbrp, write.to_vec(), 0, add)).await;
+        }
+    }
+
+    /// Counts the points of a measurement that a poll has found for the first time.
+    pub(crate) fn count_polled(&self, dbrp: &Dbrp, measurement: &Str, count: usize, newest: Time) {
+        self.received.lock().add(dbrp, true, None, std::iter::once((measurement, count)));
+        self.newest.note_polled(dbrp, measurement, newest, clock::now());
+    }
+
+    /// True if the writes to a database go into the log. A task that moves here takes only a state
+    /// that includes all logged writes, so those that members compare count even without a reader.
+    fn is_logged(&self, dbrp: &Dbrp) -> bool {
+        self.is_wanted(&dbrp.0, &dbrp.1)
+            || self.write_log.read().is_shared(std::slice::from_ref(dbrp))
+    }
+
+    /// Returns a warning, once per database, if points without a retention policy reach no task
+    /// because the tasks use a different policy.
+    fn missed(&self, database: &Str, policy: &Str) -> Option<String> {
+        let routes = self.routes.read();
+        if routes.index.matches(database, policy).is_some() {
+            return None;
+        }
+        let wanted: Vec<&str> = routes.index.policies(database).into_iter().map(|p| &**p).collect();
+        let one = wanted.first()?;
+        if !self.logged.lock().insert(database.clone()) {
+            return None;
+        }
+        Some(format!(
+            "points for database {database:?} have no retention policy and default to {policy:?}, but its tasks \
+             only read {wanted:?}. Write with rp={one}, or set \
+             default-retention-policy = {one:?} at the top of kapacitor.conf"
+        ))
+    }
+
+    /// Builds only the points that some task wants. Defining a task blocks until parsing is done.
+    fn parse(
+        &self,
+        database: &Str,
+        policy: &Str,
+        precision: Precision,
+        now: Time,
+        body: &[u8],
+    ) -> Selection {
+        let no_tasks = |_: &Str| false;
+        let routes = self.routes.read();
+        let wanted: &dyn Wanted = match routes.index.matches(database, policy) {
+            Some(matches) => matches,
+            None => &no_tasks,
+        };
+        let pooled = self.interners.lock().pop();
+        let mut interner =
+            pooled.or_else(|| self.interner_bytes.map(Interner::within)).unwrap_or_default();
+        let selection =
+            line_protocol::select(body, now, precision, &mut interner, database, policy, wanted);
+        drop(routes);
+        let mut kept = self.interners.lock();
+        if kept.len() < *INTERNERS {
+            kept.push(interner);
+        }
+        selection
+    }
+
+    /// Ingests points from `kapacitorLoopback`.
+    pub(crate) async fn take_back(&self, written: LoopbackPoints, bytes: usize) {
+        let LoopbackPoints { database, retention_policy, points } = written;
+        let runs = points.chunk_by(|a, b| Arc::ptr_eq(&a.name, &b.name));
+        let dbrp = (database, retention_policy);
+        self.count(&dbrp, runs.map(|run| (&run[0].name, run.len())));
+        self.distribute_own(dbrp, points, bytes).await;
+    }
+
+    /// True if any task reads this database and retention policy.
+    pub fn is_wanted(&self, database: &Str, policy: &Str) -> bool {
+        let routes = self.routes.read();
+        routes.index.matches(database, policy).is_some()
+    }
+
+    /// True if any task reads this series.
+    pub(crate) fn is_series_wanted(
+        &self,
+        (database, policy): &Dbrp,
+        name: &Str,
+        tags: &Tags,
+    ) -> bool {
+        let routes = self.routes.read();
+        let Some(wanted) = routes.index.matches(database, policy) else { return false };
+        wanted.measurement(name).unwrap_or_else(|| wanted.series(name, tags))
+    }
+
+    /// The databases and retention policies that tasks read.
+    pub fn wanted_dbrps(&self) -> Vec<Dbrp> {
+        self.routes.read().index.pairs().cloned().collect()
+    }
+
+    /// See [`Index::measurements`].
+    pub(crate) fn wanted_measurements(&self, dbrp: &Dbrp) -> BTreeSet<Option<Str>> {
+        self.routes.read().index.measurements(dbrp)
+    }
+
+    /// Ingests points that the member generates itself. They are not counted as received.
+    pub async fn take_own(&self, database: &Str, policy: &Str, points: Vec<Arc<Point>>) {
+        self.distribute_own((database.clone(), policy.clone()), points, 0).await;
+    }
+
+    async fn distribute_own(&self, dbrp: Dbrp, points: Vec<Arc<Point>>, bytes: usize) {
+        if self.is_wanted(&dbrp.0, &dbrp.1) {
+            let write = fingerprint(&dbrp, hash_ends(&points), &[]);
+            let add = |log: &mut WriteLog, now| log.add(now, &dbrp, WriteKind::Local, write);
+            wait_for_room(self.distribute(&dbrp, points, bytes, add)).await;
+        }
+    }
+
+    /// The end of the log. All writes up to there have been passed to the workers.
+    pub(crate) fn distributed(&self) -> LogPosition {
+        let _order = self.order.lock();
+        self.write_log.read().last()
+    }
+
+    /// Validates a body without ingesting it.
+    pub(crate) fn check(body: &[u8]) -> Result<(), LineErrors> {
+        let nowhere = Str::from("");
+        let precision = Precision::default();
+        let mut interner = Interner::new();
+        let no_tasks = |_: &Str| false;
+        let Selection { errors, .. } = line_protocol::select(
+            body,
+            clock::now(),
+            precision,
+            &mut interner,
+            &nowhere,
+            &nowhere,
+            &no_tasks,
+        );
+        if errors.count() == 0 { Ok(()) } else { Err(errors) }
+    }
+
+    /// Logs a write and passes its points to the tasks that want them. `bytes` is their
+    /// approximate size as line protocol, which is used to estimate their size in memory. Returns
+    /// the queues that are full.
+    fn distribute(
+        &self,
+        dbrp: &Dbrp,
+        points: Vec<Arc<Point>>,
+        bytes: usize,
+        add_to_log: impl FnOnce(&mut WriteLog, Instant) -> Logged,
+    ) -> Vec<Arc<TaskQueue>> {
+        let each = POINT_BYTES.max(bytes / points.len().max(1));
+        let routes = self.routes.read();
+        let matches = routes.index.matches(&dbrp.0, &dbrp.1);
+        let shares = matches.map(|matches| matches.share(points)).unwrap_or_default();
+        let _order = self.order.lock();
+        let now = clock::elapsed();
+        let write = add_to_log(&mut self.write_log.write(), clock::instant());
+        let mut full = Vec::new();
+        let mut parcels: Vec<Parcel<'_>> = Vec::new();
+        for (key, points) in shares {
+            let Some(Target { inbox, queue }) = routes.targets.get(&key) else { continue };
+            let bytes = points.len() * each;
+            match queue.admit(bytes, points.len(), now) {
+                Admission::Queued => {}
+                Admission::Full => full.push(queue.clone()),
+                Admission::Dropped => {
+                    inbox.note_dropped(key);
+                    continue;
+                }
+            }
+            let share = (key, Points { write, points, bytes });
+            match parcels.iter_mut().find(|parcel| Arc::ptr_eq(parcel.inbox, inbox)) {
+                Some(parcel) => parcel.shares.push(share),
+                None => parcels.push(Parcel { inbox, shares: vec![share] }),
+            }
+        }
+        for Parcel { inbox, shares } in parcels {
+            inbox.take_all(shares);
+        }
+        self.write_log.note_distributed();
+        full
+    }
+
+    fn count<'a>(&self, dbrp: &Dbrp, points: impl Iterator<Item = (&'a Str, usize)>) {
+        let is_wanted = self.is_wanted(&dbrp.0, &dbrp.1);
+        self.received.lock().add(dbrp, is_wanted, Some(clock::instant()), points);
+    }
+
+    pub fn has_received(&self, dbrp: &Dbrp, measurement: &Str) -> bool {
+        self.received.lock().has(dbrp, measurement)
+    }
+
+    /// When a measurement that tasks read last came in any other way than by polling.
+    pub(crate) fn last_push(&self, dbrp: &Dbrp) -> Option<Instant> {
+        let wanted = self.wanted_measurements(dbrp);
+        // The empty name stands for all that did not fit into the quota.
+        let is_wanted = |name: &Str| {
+            name.is_empty() || wanted.contains(&None) || wanted.contains(&Some(name.clone()))
+        };
+        self.received.lock().last_push(dbrp, is_wanted)
+    }
+
+    /// True if points were pushed, and all of them were meant for this member only.
+    pub(crate) fn is_fed_locally(&self, dbrp: &Dbrp) -> bool {
+        self.last_push(dbrp).is_some() && self.newest.measurements(dbrp).is_empty()
+    }
+
+    /// Points received by (database, retention policy, measurement).
+    pub fn received(&self) -> PointCounts {
+        self.received.lock().all()
+    }
+}
+
+/// Slows a writer down while tasks have too many points waiting.
+async fn wait_for_room(full: Vec<Arc<TaskQueue>>) {
+    if !full.is_empty() {
+        let rooms = futures::future::join_all(full.iter().map(|queue| queue.room()));
+        let _ = timeout(WRITE_TIMEOUT, rooms).await;
+    }
+}
+
+/// Hashes the number of points and both ends, for points that have no line protocol.
+fn hash_ends(points: &[Arc<Point>]) -> u64 {
+    let mut hasher = FxHasher::default();
+    points.len().hash(&mut hasher);
+    for point in points.first().into_iter().chain(points.last()) {
+        (&point.name, &point.tags, point.time).hash(&mut hasher);
+        for (_, value) in &point.fields {
+            match value {
+                Value::Str(text) => text.hash(&mut hasher),
+                Value::Bool(flag) => flag.hash(&mut hasher),
+                number => number.as_float().map(f64::to_bits).hash(&mut hasher),
+            }
+        }
+    }
+    hasher.finish()
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::mpsc::{Sender, channel};
+    use std::time::Duration;
+
+    use super::*;
+
+    impl Inbox for Sender<TaskKey> {
+        fn take(&self, key: TaskKey, _: Points) {
+            self.send(key).expect("the test listens");
+        }
+
+        fn note_dropped(&self, _: TaskKey) {}
+    }
+
+    #[test]
+    fn a_task_that_is_connected_while_writes_are_held_gets_them() {
+        let ingest = Ingest::new("", Arc::default());
+        let (inbox, taken) = channel::<TaskKey>();
+        let target = Target { inbox: Arc::new(inbox), queue: Arc::default() };
+        let (finish, finished) = channel();
+        std::thread::scope(|scope| {
+            let _held = ingest.hold_writes();
+            scope.spawn(|| {
+                let precision = Precision::default();
+                ingest.route(WriteKind::Cluster, "d", "r", precision, Time(0), "m v=1 1");
+                finish.send(()).expect("the test listens");
+            });
+            assert!(finished.recv_timeout(Duration::from_millis(100)).is_err(), "the write waits");
+            let wanted = [engine::Filter::default()];
+            ingest.connect(TaskKey(1), &[("d".into(), "r".into())], &wanted, target);
+        });
+        assert_eq!(taken.try_iter().count(), 1);
+    }
+
+    #[test]
+    fn writes_are_still_logged_when_their_last_task_has_moved_away() {
+        let ingest = Ingest::new("", Arc::default());
+        let logged_after = |line: &str| {
+            ingest.route(WriteKind::Subscription, "d", "r", Precision::default(), Time(0), line);
+            ingest.distributed().number
+        };
+        assert_eq!(logged_after("m v=1 1"), 0, "no task has read this database");
+        let (inbox, _taken) = channel::<TaskKey>();
+        let target = Target { inbox: Arc::new(inbox), queue: Arc::default() };
+        let wanted = [engine::Filter::default()];
+        ingest.connect(TaskKey(1), &[("d".into(), "r".into())], &wanted, target);
+        assert_eq!(logged_after("m v=2 2"), 1);
+        ingest.disconnect(TaskKey(1));
+        assert_eq!(logged_after("m v=3 3"), 2, "a task that returns needs a state with this write");
+    }
+
+    #[test]
+    fn a_missing_retention_policy_is_reported_once_per_database() {
+        let ingest = Ingest::new("", Arc::default());
+        let pair = |db: &str, policy: &str| (Str::from(db), Str::from(policy));
+        let wanted = [engine::Filter::default()];
+        let tasks = [[pair("lab", "autogen")], [pair("here", "")], [pair("lab", "week")]];
+        for (key, dbrps) in (1..).map(TaskKey).zip(&tasks) {
+            ingest.routes.write().index.insert(key, dbrps, &wanted);
+        }
+        let missed = |db: &str| ingest.missed(&db.into(), &"".into());
+        let text = missed("lab").expect("its points reach no task");
+        assert!(text.contains("its tasks only read [\"autogen\", \"week\"]. Write"), "{text}");
+        for database in ["lab", "here", "nobody's"] {
+            assert_eq!(missed(database), None, "{database}");
+        }
+    }
+
+    #[test]
+    fn names_that_writers_choose_take_bounded_memory() {
+        let ingest = Ingest::new("", Arc::default());
+        let dbrps = [("read".into(), "r".into())];
+        ingest.routes.write().index.insert(TaskKey(1), &dbrps, &[engine::Filter::default()]);
+        let write = |database: &str, name: &str| {
+            let line = format!("{name} v=1 0");
+            ingest.route(WriteKind::Subscription, database, "r", Precision::Nanos, Time(0), line);
+            ingest.newest.get(&(database.into(), "r".into()), Some(&name.into())).is_some()
+        };
+        assert!(!write("d", &"m".repeat(60_000)));
+        let remembered = (0..20_000).filter(|n| write(&format!("d{n}"), "m")).count();
+        assert!((5_000..10_000).contains(&remembered), "{remembered}");
+        write("read", "memory");
+        let received = ingest.received();
+        assert_eq!(received.len(), remembered + 2);
+        assert_eq!(received.values().sum::<u64>(), 20_002);
+        assert_eq!(received[&("read".into(), "r".into(), "".into())], 1);
+    }
+}

@@ -1,0 +1,106 @@
+//! Saves the state of tasks on the disk: periodically, and when the member stops.
+
+use std::io;
+use std::sync::Arc;
+
+use futures::StreamExt as _;
+use futures::stream::FuturesUnordered;
+use member::Input;
+use platform::system::{clock, panics};
+use replica::Stop;
+use tokio::task::spawn_blocking;
+use tokio::time::Instant;
+
+use super::snapshot_files::SnapshotFiles;
+use super::workers::{Remains, RunningTask};
+use super::{Runner, TaskHandle};
+
+/// Snapshots are written in chunks of this size, because handing a small one to another thread
+/// takes longer than writing it.
+const TASKS_PER_WRITE: usize = 256;
+
+impl Runner {
+    /// Stops all tasks, and saves their state for the next start. Requests are abandoned at the
+    /// deadline.
+    pub async fn suspend_all(&self, deadline: Instant) {
+        self.save_disabled(|_, _| true).await;
+        let handles = std::mem::take(&mut *self.handles.lock());
+        let suspend = |(id, handle): (String, Arc<TaskHandle>)| async move {
+            self.ingest.disconnect(handle.key);
+            let remains = handle.end(Stop::Suspend, deadline).await;
+            (id, handle.spec.key, remains)
+        };
+        let suspended: FuturesUnordered<_> = handles.into_iter().map(suspend).collect();
+        let mut suspended = suspended.ready_chunks(TASKS_PER_WRITE);
+        let _saving = self.saving.lock().await;
+        let mut ids = Vec::new();
+        let mut result = Ok(());
+        while let Some(chunk) = suspended.next().await {
+            ids.extend(chunk.iter().map(|(id, ..)| id.clone()));
+            let write = |files: &SnapshotFiles| {
+                let written = chunk.into_iter().map(|(id, key, remains)| match remains {
+                    Remains::Snapshot(snapshot) => {
+                        panics::catch(|| files.write(&id, key, *snapshot))
+                            .map_err(io::Error::other)?
+                    }
+                    Remains::State(_) | Remains::Nothing => Ok(()),
+                });
+                written.fold(Ok(()), Result::and)
+            };
+            result = result.and(self.on_disk(write).await);
+        }
+        if result.is_ok() {
+            result = self.on_disk(SnapshotFiles::mark_stopped).await;
+        }
+        warn_if_unsaved(result);
+        self.wait_for_events().await;
+        for id in ids {
+            self.member.tell(Input::TaskStopped { id: id.into(), deleted: false });
+        }
+    }
+
+    /// Saves the tasks whose state has changed, and removes the snapshots of tasks that are not in
+    /// `kept`. With `is_refresh`, also saves the idle tasks that catch up, so that a restart knows
+    /// when their gap began.
+    pub async fn save_all(&self, kept: Vec<String>, is_refresh: bool) {
+        let mut result = {
+            let _saving = self.saving.lock().await;
+            self.on_disk(move |files| {
+                files.retain(&kept);
+                Ok(())
+            })
+            .await
+        };
+        for id in self.running() {
+            let _saving = self.saving.lock().await;
+            let Some(handle) = self.handle(&id) else { continue };
+            let TaskHandle { key, start, ref worker, ref spec, .. } = *handle;
+            let state_key = spec.key;
+            let is_forced = is_refresh && spec.catch_up.0 > 0;
+            let changed = move |running: &RunningTask| {
+                let is_due =
+                    running.start == start && (!running.is_saved.replace(true) || is_forced);
+                is_due.then(|| running.replica.snapshot(clock::now())).flatten()
+            };
+            if let Some(snapshot) = worker.look(key, changed).await.flatten() {
+                result = result
+                    .and(self.on_disk(move |files| files.write(&id, state_key, snapshot)).await);
+            }
+        }
+        warn_if_unsaved(result);
+    }
+
+    pub(super) async fn on_disk(
+        &self,
+        work: impl FnOnce(&SnapshotFiles) -> io::Result<()> + Send + 'static,
+    ) -> io::Result<()> {
+        let files = self.snapshots.clone();
+        spawn_blocking(move || panics::catch(|| work(&files))).await?.map_err(io::Error::other)?
+    }
+}
+
+pub(super) fn warn_if_unsaved(result: io::Result<()>) {
+    if let Err(error) = result {
+        tracing::warn!(service = "tasks", %error, "failed to save the state of tasks");
+    }
+}
