@@ -76,17 +76,19 @@ fn links_between_pages_resolve() {
 
 #[test]
 fn paths_in_the_architecture_exist() {
-    let text = read("ARCHITECTURE.md");
-    let table = text.split("## Where is X decided?").nth(1).expect("the table");
-    let table = table.split("\n## ").next().expect("the table");
-    let mut seen = 0;
-    for path in table.split('`').skip(1).step_by(2).filter(|code| code.contains('/')) {
-        seen += 1;
-        let fixed = path.split(['*', '<']).next().unwrap_or_default();
-        let there = ["", "daemon/"].iter().any(|top| root().join(top).join(fixed).exists());
-        assert!(there, "ARCHITECTURE.md: {path} does not exist; say where that is decided now");
+    for page in ["ARCHITECTURE.md", "docs/code-map.md"] {
+        let text = read(page);
+        let prose = text.split("```").step_by(2);
+        let code_spans = prose.flat_map(|part| part.split('`').skip(1).step_by(2));
+        let paths: Vec<&str> = code_spans.filter(|code| code.contains('/')).collect();
+        assert!(paths.len() > 10, "{page} names hardly any paths; has its format changed?");
+
+        for path in paths {
+            let before_wildcard = path.split('*').next().unwrap_or_default();
+            let exists = root().join(before_wildcard).exists();
+            assert!(exists, "{page}: {path} does not exist; name the file that replaced it");
+        }
     }
-    assert!(seen > 20, "the table was found");
 }
 
 /// The anchor of a heading, as GitHub and similar sites generate it.
