@@ -1,5 +1,5 @@
-//! Allowed imports: between crates (the table in ARCHITECTURE.md), and between the modules of the
-//! daemon.
+//! Allowed imports: between the groups of crates in `daemon/`, between crates (see
+//! ARCHITECTURE.md), and between the modules of the server.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -8,6 +8,10 @@ use std::process::Command;
 use serde_json::Value;
 
 use crate::tidy::{root, sources};
+
+/// The directories of `daemon/` that hold crates, lowest first. A crate may import from its own
+/// group and from those before it.
+const GROUPS: [&str; 4] = ["core", "cluster", "clients", "server"];
 
 /// The crates of the daemon with their folders, lowest first. Each may import those before it, and
 /// any library of the table.
@@ -58,12 +62,6 @@ const TABLE: &[(&str, &[&str])] = &[
     ("e2e", &["client"]),
 ];
 
-/// Crates that do no I/O.
-const LAYERS: &[&str] = &[
-    "model", "tick", "template", "gossip", "alert", "receiver", "dedup", "notify", "engine",
-    "replay", "rpc", "member", "replica",
-];
-
 /// Libraries that do I/O, or read the clock or the environment.
 const IO: &[&str] = &[
     "tokio",
@@ -90,12 +88,23 @@ fn cargo(arguments: &str) -> String {
     String::from_utf8(output.stdout).expect("UTF-8")
 }
 
-/// The dependencies of each crate, without those of its tests.
-fn imports() -> BTreeMap<String, BTreeSet<String>> {
+/// The crates of the workspace, as `cargo metadata` describes them.
+fn packages() -> Vec<Value> {
     let metadata = cargo("metadata --no-deps --format-version=1");
     let metadata: Value = serde_json::from_str(&metadata).expect("JSON");
-    let list = |value: &Value| value.as_array().expect("a list").clone();
-    let name = |value: &Value| value["name"].as_str().expect("a name").to_owned();
+    list(&metadata["packages"]).to_vec()
+}
+
+fn list(value: &Value) -> &[Value] {
+    value.as_array().expect("a list")
+}
+
+fn name(package: &Value) -> String {
+    package["name"].as_str().expect("a name").to_owned()
+}
+
+/// The dependencies of each crate, without those of its tests.
+fn imports() -> BTreeMap<String, BTreeSet<String>> {
     let imported = |package: &Value| {
         list(&package["dependencies"])
             .iter()
@@ -103,7 +112,50 @@ fn imports() -> BTreeMap<String, BTreeSet<String>> {
             .map(name)
             .collect()
     };
-    list(&metadata["packages"]).iter().map(|package| (name(package), imported(package))).collect()
+    packages().iter().map(|package| (name(package), imported(package))).collect()
+}
+
+/// The index in [`GROUPS`] of each library below `daemon/`.
+fn groups() -> BTreeMap<String, usize> {
+    let mut groups = BTreeMap::new();
+    for package in packages() {
+        let name = name(&package);
+        if ["kapacitord", "kapacitor-operator", "e2e"].contains(&name.as_str()) {
+            continue;
+        }
+        let manifest = Path::new(package["manifest_path"].as_str().expect("a path"));
+        let is_in = |group: &&str| manifest.ends_with(format!("daemon/{group}/{name}/Cargo.toml"));
+        let group = GROUPS.iter().position(is_in);
+        let group = group.unwrap_or_else(|| panic!("move {name} to one of daemon/{GROUPS:?}"));
+        groups.insert(name, group);
+    }
+    groups
+}
+
+/// This includes the imports of tests.
+#[test]
+fn groups_import_only_from_lower_groups() {
+    let groups = groups();
+    for package in packages() {
+        let importer = name(&package);
+        let Some(&own) = groups.get(&importer) else { continue };
+        for imported in list(&package["dependencies"]).iter().map(name) {
+            let Some(&other) = groups.get(&imported) else { continue };
+            assert!(
+                other <= own,
+                "{}/{importer} imports {}/{imported}, which is in a higher group: move the shared \
+                 code down, or pass it in",
+                GROUPS[own],
+                GROUPS[other],
+            );
+        }
+    }
+}
+
+/// The crates that do no I/O: all of `core` and `cluster` except the simulator, which is a binary.
+pub(crate) fn crates_without_io() -> Vec<(&'static str, String)> {
+    let all = groups().into_iter().map(|(name, group)| (GROUPS[group], name));
+    all.filter(|(group, name)| matches!(*group, "core" | "cluster") && name != "sim").collect()
 }
 
 /// A library whose features differ is compiled twice, and so is every crate that uses it.
@@ -122,7 +174,8 @@ fn tests_share_the_build_of_the_programs() {
 fn allowed_imports() -> BTreeMap<&'static str, Vec<&'static str>> {
     let mut allowed: BTreeMap<_, _> =
         TABLE.iter().map(|(name, imports)| (*name, imports.to_vec())).collect();
-    let mut lower = [LAYERS, &["connect", "client", "influx", "backtest"]].concat();
+    let mut lower: Vec<_> = allowed.keys().copied().collect();
+    lower.retain(|name| !["cli", "sim", "kapacitor-operator", "e2e"].contains(name));
     for (name, _) in DAEMON {
         allowed.insert(name, lower.clone());
         lower.push(name);
@@ -148,12 +201,12 @@ fn crates_import_only_what_the_table_allows() {
 }
 
 #[test]
-fn layers_import_no_io() {
+fn core_and_cluster_import_no_io() {
     let imports = imports();
-    for name in LAYERS {
+    for (_, name) in crates_without_io() {
         for library in IO {
             assert!(
-                !imports[*name].contains(*library),
+                !imports[&name].contains(*library),
                 "{name} does no I/O and imports {library}: accept values and return effects instead"
             );
         }

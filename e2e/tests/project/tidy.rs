@@ -5,19 +5,7 @@ use std::path::{Path, PathBuf};
 pub(crate) use e2e::program::root;
 
 use crate::files;
-
-/// Crates that do no I/O.
-const CORE: &[&str] = &[
-    "core/model",
-    "core/tick",
-    "core/template",
-    "cluster/gossip",
-    "cluster/dedup",
-    "core/alert",
-    "core/engine",
-    "cluster/rpc",
-    "cluster/member",
-];
+use crate::layers::crates_without_io;
 
 /// Files that may read responses directly, because they stream them or limit each call.
 const READERS: [&str; 4] = [
@@ -89,10 +77,10 @@ fn responses_are_read_within_limits() {
 #[test]
 fn core_crates_refuse_clocks_files_and_sockets() {
     let header = "#![deny(clippy::disallowed_methods, clippy::disallowed_types";
-    for name in CORE {
-        let lib = root().join(format!("daemon/{name}/src/lib.rs"));
+    for (group, name) in crates_without_io() {
+        let lib = root().join(format!("daemon/{group}/{name}/src/lib.rs"));
         let text = std::fs::read_to_string(&lib).expect("readable");
-        assert!(text.contains(header), "{}: a core crate starts with {header}", shown(&lib));
+        assert!(text.contains(header), "{}: a crate without I/O starts with {header}", shown(&lib));
     }
 }
 
