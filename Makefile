@@ -1,5 +1,5 @@
-# Targets for users and CI; `make` lists them. `test` and `demo` install nothing; the others
-# install their own prerequisites.
+# Targets for users and CI; `make` lists them. `test` and `demo` don't change the system; the
+# others install their own prerequisites.
 SHELL := bash
 .SHELLFLAGS := -euo pipefail -c
 .DEFAULT_GOAL := help
@@ -62,10 +62,9 @@ publish: ## push and sign the images and charts of that release at REGISTRY=HOST
 	@release/publish.sh "$(REGISTRY)"
 
 .PHONY: demo
-demo: ## run a demo with three members, until Ctrl-C; EXIT=1 ends by itself; INFLUX=1 gets the points from a real influxd
-	$(if $(INFLUX),@e2e/install/packages.sh influxdb)
+demo: ## run a three-member demo until Ctrl-C; EXIT=1 exits after its checks; INFLUX=1 requires InfluxDB, INFLUX=0 skips it
 	cargo build --bin kapacitord --bin kapacitor --bin kapacitorctl
-	@e2e/demo/demo.py --programs $(DEBUG) $(if $(INFLUX),--influx) $(if $(EXIT),--exit)
+	@e2e/demo/demo.py --programs $(DEBUG) $(if $(filter 0,$(INFLUX)),--no-influx,$(if $(INFLUX),--influx)) $(if $(EXIT),--exit)
 
 .PHONY: demo-arm64
 demo-arm64: cross-compiler ## run the demo with the cross-built arm64 programs, under qemu

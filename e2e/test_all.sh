@@ -123,10 +123,12 @@ part_comparison() {
     step "${compare[@]}" --members 2 --rest 3 --setup several-urls --faults abandoned-requests,retries
 }
 
-part demo 1 'the demo'
+part demo 1 'the demo, with and without InfluxDB'
 part_demo() {
     debug_build
-    step e2e/demo/demo.py --programs "$programs" --exit
+    step e2e/demo/test_influxdb_setup.py
+    step e2e/demo/demo.py --programs "$programs" --exit --influx
+    step e2e/demo/demo.py --programs "$programs" --exit --no-influx
 }
 
 part browser 2 'the status page in Chromium'

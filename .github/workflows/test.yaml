@@ -28,6 +28,7 @@ jobs:
           save-if: ${{ github.ref == 'refs/heads/main' }}
       - run: cargo fetch --locked
       - run: make test
+      # It downloads InfluxDB on Ubuntu, and runs without it on macOS.
       - run: make demo EXIT=1
   # What `make test-all` adds: each of its other parts must be named here. A job compiles the workspace
   # anew, so short parts share one.

@@ -94,7 +94,7 @@ def test_the_first_screen_of_a_phone_names_the_failed_switch(world, browser):
     group = page.locator('.group').first
     expect(group).to_contain_text(re.compile('300 CRITICAL.*switch=sw-07 rule ping.*app-001 is unreachable'))
     is_on_first_screen(group)
-    is_on_first_screen(page.get_by_role('link', name='CPU of db-1'))
+    is_on_first_screen(page.get_by_role('link', name='db-1: CPU'))
     height = page.evaluate('document.documentElement.scrollHeight')
     assert height < 1.2 * PHONE['height'], 'the whole page is about one screen'
     browser.picture(page, 'alerts-phone')
@@ -103,7 +103,8 @@ def test_the_first_screen_of_a_phone_names_the_failed_switch(world, browser):
         is_on_first_screen(page.get_by_role('link', name=tab))
         page.get_by_role('link', name=tab).tap()
         is_on_first_screen(page.get_by_role('main').get_by_text(text))
-    browser.picture(browser.open(world.page('two'), {**DESKTOP, 'height': 620}), 'alerts')
+    for picture, theme in [('alerts', 'light'), ('alerts-dark', 'dark')]:
+        browser.picture(browser.open(world.page('two'), {**DESKTOP, 'height': 620}, color_scheme=theme), picture)
 
 
 def test_groups_and_filters_are_in_the_address(world, browser):
@@ -118,7 +119,7 @@ def test_groups_and_filters_are_in_the_address(world, browser):
     expect(page.locator('.group > .line')).to_have_text([re.compile('9 CRITICAL.*rack=r1')])
     shared = browser.open(page.url.replace(world.page('two'), world.page('three')))
     expect(shared.locator('.group > .line')).to_have_text([re.compile('9 CRITICAL.*rack=r1')])
-    for query, rows in [('level=warning', ['Disk of cache-1', 'Disk of web-3']), ('state=recovered', ['CPU of web-2'])]:
+    for query, rows in [('level=warning', ['cache-1: disk', 'web-3: disk']), ('state=recovered', ['web-2: CPU'])]:
         page.goto(world.page('one') + '?group=none&' + query)
         expect(page.locator('.row .title')).to_contain_text(rows)
         expect(page.locator('.row')).to_have_count(len(rows))
@@ -127,7 +128,7 @@ def test_groups_and_filters_are_in_the_address(world, browser):
 def test_an_alert_shows_its_day_its_values_its_notifications_and_its_dashboard(world, browser):
     for name in NAMES:  # Only one of them has sent it.
         page = browser.open(world.page(name), {**DESKTOP, 'height': 830})
-        page.get_by_role('link', name='CPU of db-1').click()
+        page.get_by_role('link', name='db-1: CPU').click()
         for handler in ['on-call', 'chat']:
             expect(page.locator('#told')).to_contain_text(handler + ' at ')
             expect(page.locator('#events')).to_contain_text(re.compile(handler + r' sent CRITICAL by 127\.0\.0\.1:\d+'))
@@ -142,9 +143,6 @@ def test_an_alert_shows_its_day_its_values_its_notifications_and_its_dashboard(w
     expect(page.get_by_text('CRITICAL if "usage" > 90.0')).to_be_visible()
     expect(page.get_by_role('link', name='Dashboard')).to_have_attribute(
         'href', re.compile(r'^https://grafana\.example\.com/d/hosts\?var-host=db-1&from=\d{13}$')
-    )
-    browser.picture(
-        browser.open(world.page('one') + DB_1, {**PHONE, 'height': 690}, color_scheme='dark'), 'alert-phone'
     )
 
 
@@ -209,7 +207,7 @@ def test_times_are_in_the_readers_zone_and_reading_needs_no_javascript(world, br
     expect(page.get_by_role('link', name='app-002 is unreachable')).to_be_visible()
     page.get_by_label('Search alerts').fill('web-3')
     page.get_by_role('button', name='Apply').click()
-    expect(page.locator('.row .title')).to_have_text([re.compile('Disk of web-3')])
+    expect(page.locator('.row .title')).to_have_text([re.compile('web-3: disk')])
 
 
 def test_an_explanation_takes_a_time_in_the_readers_zone(world, browser):
@@ -226,10 +224,10 @@ def test_an_explanation_takes_a_time_in_the_readers_zone(world, browser):
 
 
 def test_a_flood_becomes_one_message(world, browser):
-    until('the message arrives', lambda: sample.flood_messages(world))
+    until('the message arrives', lambda: sample.storm_notifications(world))
     for name in NAMES:
         until('member %s has nothing left to send' % name, lambda: world.metric(name, 'kapacitor_alert_pending') == 0)
-    messages = sample.flood_messages(world)
+    messages = sample.storm_notifications(world)
     assert [len(message['alerts']) for message in messages] == [300], 'one message lists each host'
     page = browser.open(world.page('two') + 'ui/alert?topic=hosts&id=ping/app-001')
     page.get_by_role('link', name="a group's message").click()
@@ -367,7 +365,7 @@ def test_the_keyboard_silences_one_alert_and_its_receivers_get_nothing(world, br
     expect(page.get_by_role('link', name='app-001 is unreachable')).to_be_visible()
     tab_to(page.get_by_role('link', name='Silence cpu/db-1'))
     page.keyboard.press('Enter')
-    expect(page.locator('#preview .title')).to_have_text([re.compile('CPU of db-1')])
+    expect(page.locator('#preview .title')).to_have_text([re.compile('db-1: CPU')])
     tab_to(page.get_by_label('Reason'))
     page.keyboard.type('Rebuilding an index\n')
     expect(page.locator('.row').first).to_contain_text(re.compile('alert=cpu/db-1.*Rebuilding an index'))

@@ -1,23 +1,22 @@
 #!/usr/bin/env python3
-"""A narrated demo of a cluster with three members. Every claim is checked, and the first failure
-ends the demo.
+"""A narrated demo of a three-member cluster. It checks every claim that it makes.
 
-demo.py --programs DIR [--influx] [--exit]
-
-Starts three kapacitord processes on 127.0.0.1, an alert receiver and, with --influx, a real influxd
-that feeds them through subscriptions. The receiver counts how many copies of each alert arrived.
-Afterwards the cluster keeps running with sample data until Ctrl-C, or stops at once with --exit.
-Exit code 0 if all checks passed.
+The demo starts three kapacitord processes on 127.0.0.1, a webhook receiver that counts the copies
+of each alert and, if it can find or download one, a real InfluxDB 1.x. It demonstrates failover,
+loads sample data, and keeps running until Ctrl-C. The exit code is 0 if all checks passed.
 """
 
 import argparse
 import os
+import re
 import signal
 import sys
 import time
+from urllib.parse import urlsplit
 
+import influxd_binary
 import sample
-from harness.checks import CheckFailed, check, until
+from harness.checks import CheckFailed, check, until, until_equal
 from harness.member import NO_LOGIN
 from world import NAMES, World
 
@@ -25,24 +24,34 @@ TASK = """dbrp "telegraf"."autogen"
 
 stream
     |from()
-        .measurement('cpu')
+        .measurement('mem')
         .groupBy('host')
     |alert()
-        .crit(lambda: "usage" > 90.0)
-        .topic('cpu')
+        .crit(lambda: "used_percent" > 90.0)
+        .topic('memory')
 """
-HANDLER = 'id: to-receiver\ntopic: cpu\nkind: post\noptions:\n  url: {url}\n'
-PLAYGROUND = """
-    The status page:  %s
+HANDLER = 'id: webhook\ntopic: memory\nkind: post\noptions:\n  url: {url}\n'
+WEB_UI = """
+    Web UI:  {page}
 
-    Host db-1 is overloaded, a switch has failed with 300 hosts behind it, and one task has a bug.
-    To use the command line, in another terminal:
+    Host db-1 is overloaded, a failed switch has cut off 300 hosts, and one task has a bug.
+"""
+PREVIEW_AND_EXPLAIN = """
+    Open an incident and click Explain:  {page}{incident}
+    Preview a different threshold:       {page}{preview}
+"""
+CLI = """
+    To use the CLI, run this in another terminal:
 
-        export PATH=%s:$PATH KAPACITOR_URL=%s
+        export PATH={programs}:$PATH KAPACITOR_URL={url}
         kapacitor list tasks
-        kapacitor history -tag host=db-1
+        kapacitor explain cpu/db-1
         kapacitorctl doctor
 """
+INCIDENT_PAGE = 'ui/alert?topic=servers&id=cpu/db-1'
+PREVIEW_PAGE = 'ui/preview?id=cpu'
+HOW_TO_GET_INFLUXDB = 'install InfluxDB 1.x and put influxd on PATH'
+INFLUXDB_START_LIMIT = 20  # seconds
 RAISED = 'kapacitor_alert_events_raised_total'
 START = time.time()
 
@@ -66,8 +75,11 @@ def raise_alert(world, names):
         until('the task is warm everywhere, says member %s' % name, lambda: warm_copies(world, name) >= len(names))
     before = set(world.delivered())
     raised = {name: world.metric(name, RAISED) for name in names}
+    # Each alert has its own host. In a single series, the uneven pauses between our writes would
+    # look like missing points, and the task would wait for them.
+    host = 'web-%d' % (len(before) + 1)
     written = time.time()
-    world.write(['cpu,host=web usage=97.5 %d' % (int(written * 1e6) * 1000)])
+    world.write(['mem,host=%s used_percent=97.5 %d' % (host, int(written * 1e6) * 1000)])
     new = until('the alert is delivered', lambda: set(world.delivered()) - before)
     check('one alert', len(new) == 1, new)
     for name in names:
@@ -85,12 +97,48 @@ def check_no_duplicates(world):
     return len(copies)
 
 
+def start_influxdb(world, is_required):
+    """Starts InfluxDB if possible. Otherwise says why not, or fails if it is required."""
+    try:
+        binary = influxd_binary.find(say)
+        world.start_influxd(binary, INFLUXDB_START_LIMIT)
+    except (influxd_binary.Unavailable, CheckFailed, OSError) as error:
+        reason = influxd_binary.last_line(str(error))
+        if is_required:
+            sys.exit('InfluxDB is required, but unavailable (%s). To fix this, %s.' % (reason, HOW_TO_GET_INFLUXDB))
+        say('Running without InfluxDB (%s). For Preview and full Explain, %s.' % (reason, HOW_TO_GET_INFLUXDB))
+        return
+    say('InfluxDB is running at %s (%s).' % (world.influxd.url, binary))
+    # No member has subscribed yet, so these points are only stored.
+    world.write(sample.earlier_days(time.time()))
+
+
+def subscriptions_of(world, name):
+    """(name, destination) of each subscription that leads to this member."""
+    subscriptions = world.influxd.subscriptions('telegraf').items()
+    address = world.members[name].address
+    return [(key, url) for key, urls in subscriptions for url in urls if urlsplit(url).netloc == address]
+
+
+def show_subscription(world, name):
+    subscriptions = until('member %s subscribes' % name, lambda: subscriptions_of(world, name))
+    say('Member %s created its InfluxDB subscription:' % name)
+    print('        %s -> %s' % subscriptions[0], flush=True)
+
+
+def wait_for_subscriptions(world):
+    for name in NAMES:
+        until_equal('member %s has one subscription' % name, lambda: len(subscriptions_of(world, name)), 1)
+
+
 def form(world):
-    say('Three standalone members start.')
+    say('Starting three standalone members.')
     for name in NAMES:
         world.start_member(name)
-    world.user('one', 'kapacitorctl', 'member', 'list')
-    say('The first one adds the other two to its cluster, each with an invitation code.')
+    if world.influxd:
+        for name in NAMES:
+            show_subscription(world, name)
+    say('Member one adds the other two to its cluster, using their invitation codes.')
     for name in NAMES[1:]:
         world.add_member(name)
     world.all_alive(NAMES)
@@ -100,30 +148,21 @@ def form(world):
 
 
 def define(world):
-    say('A task and a handler for its topic are defined. Any member will do.')
-    task = os.path.join(world.dir, 'cpu.tick')
-    handler = os.path.join(world.dir, 'to-receiver.yaml')
+    say('Defining a task and a handler. You can do this on any member.')
+    task = os.path.join(world.dir, 'memory.tick')
+    handler = os.path.join(world.dir, 'webhook.yaml')
     with open(task, 'w') as f:
         f.write(TASK)
     with open(handler, 'w') as f:
         f.write(HANDLER.format(url=world.receiver_url))
-    world.user('one', 'kapacitor', 'define', 'cpu', '-tick', task)
-    world.user('one', 'kapacitor', 'enable', 'cpu')
+    world.user('one', 'kapacitor', 'define', 'memory', '-tick', task)
+    world.user('one', 'kapacitor', 'enable', 'memory')
     world.user('two', 'kapacitor', 'define-topic-handler', handler)
     for name in NAMES:
-        until('member %s has the handler' % name, lambda: world.members[name].handlers('cpu'))
-        until('member %s runs the task' % name, lambda: world.get(name, '/tasks/cpu')['executing'])
+        until('member %s has the handler' % name, lambda: world.members[name].handlers('memory'))
+        until('member %s runs the task' % name, lambda: world.get(name, '/tasks/memory')['executing'])
     if world.influxd:
-        say('InfluxDB sends every point to each member, because each has created its own subscription.')
-        answer = until('three subscriptions', lambda: subscriptions(world))
-        for name, destination in answer:
-            print('        %s -> %s' % (name, destination))
-        check('one subscription per member', len({d for _, d in answer}) == 3, answer)
-
-
-def subscriptions(world):
-    rows = [(name, ' '.join(urls)) for name, urls in world.influxd.subscriptions('telegraf').items()]
-    return rows if len(rows) == 3 else None
+        wait_for_subscriptions(world)
 
 
 def statuses(world, name):
@@ -131,37 +170,35 @@ def statuses(world, name):
 
 
 def fail_over(world):
-    say('A point above the threshold reaches every member.')
+    say('Writing a point above the threshold. Every member receives it.')
     took = raise_alert(world, NAMES)
     raised = [world.metric(name, RAISED) for name in NAMES]
     check('every member has raised it once', raised == [1, 1, 1], raised)
-    say('Three alerts were raised, one was delivered, after %.0f ms.' % (took * 1000))
+    say('All three members raised the alert, and one notification arrived after %.0fms.' % (took * 1000))
     actor = [name for name in NAMES if world.metric(name, 'kapacitor_alert_primary_handled_total') > 0]
     check('one member handled it', len(actor) == 1, actor)
     others = [name for name in NAMES if name not in actor]
     actor = actor[0]
     address = world.members[actor].rpc_address
-    say('Member %s handled it. It is killed, and the next alert comes at once.' % actor)
+    say('Member %s sent it. To test failover, we kill that member and trigger another alert.' % actor)
     print('        $ kill -9 %d' % world.members[actor].pid)
     world.kill(actor)
     took = raise_alert(world, others)
-    say('Another member delivered it, once, after %.0f ms.' % (took * 1000))
-    until('the dead member is seen', lambda: statuses(world, others[0])[address] == 'failed')
+    say('Another member took over, and one notification arrived after %.0fms.' % (took * 1000))
+    until('the killed member is listed as failed', lambda: statuses(world, others[0])[address] == 'failed')
     world.user(others[0], 'kapacitorctl', 'member', 'list')
-    say('Member %s is restarted, with no further commands.' % actor)
+    say('Restarting member %s.' % actor)
     world.start_member(actor)
     world.all_alive(NAMES)
     world.user(actor, 'kapacitorctl', 'member', 'list')
     took = raise_alert(world, NAMES)
-    say(
-        'It rejoined automatically. An alert that all members raised was delivered once, after %.0f ms.' % (took * 1000)
-    )
+    say('It rejoined automatically. The next alert was also sent once, after %.0fms.' % (took * 1000))
     until('the crash is reported', lambda: 'member-crashed' in str(world.get(others[0], '/problems')))
-    say('The crash stays in the list of problems for a day, or until a planned restart of member %s.' % actor)
+    say('The crash is listed as a problem for a day, or until member %s restarts cleanly.' % actor)
 
 
 def remove(world):
-    say('A member is removed.')
+    say('Removing member three from the cluster.')
     leaver = world.get('three', '/cluster')
     world.user('one', 'kapacitorctl', 'member', 'remove', leaver['member-id'])
     world.all_alive(NAMES[:2])
@@ -170,38 +207,70 @@ def remove(world):
     world.user('three', 'kapacitorctl', 'member', 'list')
     world.user('one', 'kapacitorctl', 'member', 'list')
     took = raise_alert(world, NAMES[:2])
-    say('The remaining two members keep working: one alert, after %.0f ms.' % (took * 1000))
+    say('The other two keep alerting: one notification arrived after %.0fms.' % (took * 1000))
 
 
 def start_playground(world):
-    say('Member three joins again, and the cluster gets sample tasks and data.')
-    world.user('one', 'kapacitor', 'delete', 'tasks', 'cpu')
-    world.user('one', 'kapacitor', 'delete', 'topic-handlers', 'cpu', 'to-receiver')
-    world.user('one', 'kapacitor', 'delete', 'topics', 'cpu')
-    world.user('three', 'kapacitor', 'delete', 'tasks', 'cpu')
+    say('Adding member three again, and loading sample tasks and data.')
+    world.user('one', 'kapacitor', 'delete', 'tasks', 'memory')
+    world.user('one', 'kapacitor', 'delete', 'topic-handlers', 'memory', 'webhook')
+    world.user('one', 'kapacitor', 'delete', 'topics', 'memory')
+    world.user('three', 'kapacitor', 'delete', 'tasks', 'memory')
     world.add_member('three')
     world.all_alive(NAMES)
     if world.influxd:
-        until('three subscriptions', lambda: subscriptions(world))
+        wait_for_subscriptions(world)
     sample.define(world)
     world.write(sample.last_day(time.time()) + sample.switch_failure(time.time()))
     for name in NAMES:
         until(
-            'the page of member %s shows the failures' % name,
+            'the web UI of member %s shows the failures' % name,
             lambda: sample.HEADLINE in world.read_page(name),
         )
-    say('A switch has failed, and 300 hosts are unreachable. The pager groups its alerts by switch.')
-    until('the message about the switch arrives', lambda: sample.flood_messages(world))
-    messages = sample.flood_messages(world)
-    check('one message has all hosts', [len(message['alerts']) for message in messages] == [300])
-    say('It gets one message: %s' % messages[0]['message'])
-    print(PLAYGROUND % (world.page('one'), world.programs, world.members['one'].url), flush=True)
+
+
+def check_storm_is_grouped(world):
+    say('A switch has failed, and 300 hosts are unreachable. The pager groups alerts by switch.')
+    notifications = until('the notification about the switch arrives', lambda: sample.storm_notifications(world))
+    sizes = [len(notification['alerts']) for notification in notifications]
+    check('one notification lists all hosts', sizes == [300], sizes)
+    say('The pager received a single notification: %s' % notifications[0]['message'])
+
+
+def explain(world):
+    say('Explain replays the data in InfluxDB to show why an alert fired.')
+    answer = world.user('one', 'kapacitor', 'explain', 'cpu/db-1')
+    # The value before the alert fired is known only from a replay.
+    check('Explain has replayed the incident', 'before: usage=' in answer, answer)
+
+
+def preview(world):
+    fields = {'script': sample.TASKS['cpu'], 'var-warn': '90.0', 'since': '1d'}
+    page = world.submit_form('one', '/' + PREVIEW_PAGE, fields)
+    text = re.sub('<[^>]*>', '', page)
+    fired = re.search(r'Times fired(\d+) → (\d+)', text)
+    check('Preview compares both thresholds', fired, text[-500:])
+    before, after = map(int, fired.groups())
+    check('a higher threshold fires less often', before > after > 0, fired.group())
+    say('Preview: with warn = 90, task cpu would have fired %d times in the last day, not %d.' % (after, before))
+
+
+def check_incident_plot(world):
+    # Only a plot of InfluxDB's data has this description.
+    until('the incident has a plot', lambda: 'usage over time' in world.members['one'].call('GET', '/' + INCIDENT_PAGE))
+    say('The incident on db-1 has a plot of its data from InfluxDB.')
+
+
+def print_next_steps(world):
+    text = WEB_UI + (PREVIEW_AND_EXPLAIN if world.influxd else '') + CLI
+    pages = {'page': world.page('one'), 'incident': INCIDENT_PAGE, 'preview': PREVIEW_PAGE}
+    print(text.format(**pages, programs=world.programs, url=world.members['one'].url), flush=True)
 
 
 def keep_running(world):
     """Writes sample data until Ctrl-C. The reader may kill members in the meantime."""
     try:
-        say('The cluster keeps running. Press Ctrl-C to stop it.')
+        say('Press Ctrl-C to stop it.')
         while True:
             time.sleep(sample.INTERVAL)
             for name in [name for name, member in world.members.items() if not member.is_running()]:
@@ -215,44 +284,62 @@ def keep_running(world):
         print()
 
 
-def tell(world, influx, exits):
-    say('A receiver listens for alerts at %s.' % world.receiver_url)
-    if influx:
-        world.start_influxd()
-        say('A real influxd runs at %s.' % world.influxd.url)
+def narrate(world):
+    say('A webhook receiver is listening at %s.' % world.receiver_url)
     form(world)
     define(world)
     fail_over(world)
     remove(world)
-    n = check_no_duplicates(world)
-    check('four alerts', n == 4, n)
-    say('Result: %d alerts were received, one copy of each.' % n)
+    count = check_no_duplicates(world)
+    check('four alerts', count == 4, count)
+    say('Result: %d alerts, %d notifications, no duplicates.' % (count, count))
+
     start_playground(world)
-    if not exits:
-        keep_running(world)
-    world.stop()
+    check_storm_is_grouped(world)
+    if world.influxd:
+        explain(world)
+        preview(world)
+        check_incident_plot(world)
+    print_next_steps(world)
+    say('The demo is ready.')
+
+
+def run(programs, influx, exits):
+    """Returns the exit code. `influx` is True to require InfluxDB, False to skip it, or None."""
+    # The web UI listens on loopback only, so it needs no authentication.
+    with World(programs, NO_LOGIN, sample.LINK_TO_DASHBOARD) as world:
+        try:
+            if influx is not False:
+                start_influxdb(world, is_required=influx)
+            narrate(world)
+            if not exits:
+                keep_running(world)
+            world.stop()
+        except (CheckFailed, OSError) as error:
+            print('\nCHECK FAILED: %s' % error, file=sys.stderr)
+            world.print_logs()
+            # An optional InfluxDB must not cost a visitor the demo. A test run reports the failure.
+            if influx or exits or not world.influxd:
+                return 1
+        else:
+            say('All checks passed, and all processes have stopped.')
+            return 0
+    say('The demo failed with InfluxDB, so it is starting over without it (INFLUX=0).')
+    return run(programs, False, exits)
 
 
 def main():
     parser = argparse.ArgumentParser(formatter_class=argparse.RawDescriptionHelpFormatter, description=__doc__)
     parser.add_argument('--programs', required=True, help='directory of kapacitord, kapacitorctl and kapacitor')
-    parser.add_argument('--influx', action='store_true', help='get the points from a real influxd')
+    parser.add_argument('--influx', action=argparse.BooleanOptionalAction, help='require InfluxDB, or skip it')
     parser.add_argument('--exit', action='store_true', help='stop at the end, instead of waiting for Ctrl-C')
     arguments = parser.parse_args()
     for number in [signal.SIGTERM, signal.SIGHUP]:
         signal.signal(number, lambda number, _: sys.exit(128 + number))
-    # The reader may try everything on the status page, which listens on loopback only.
-    with World(arguments.programs, NO_LOGIN, sample.LINK_TO_DASHBOARD) as world:
-        try:
-            tell(world, arguments.influx, arguments.exit)
-        except KeyboardInterrupt:
-            return 130
-        except (CheckFailed, OSError) as e:
-            print('\nCHECK FAILED: %s' % e, file=sys.stderr)
-            world.print_logs()
-            return 1
-    say('All checks passed. Nothing is left running.')
-    return 0
+    try:
+        return run(arguments.programs, arguments.influx, arguments.exit)
+    except KeyboardInterrupt:
+        return 130
 
 
 if __name__ == '__main__':

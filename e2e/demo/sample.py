@@ -7,7 +7,7 @@ from harness.checks import until
 from world import NAMES
 
 INTERVAL = 5  # seconds between two points of a host
-HEADLINE = '301 critical, 2 warnings'  # of the status page, once all data has arrived
+HEADLINE = '301 critical, 2 warnings'  # of the web UI, once all data has arrived
 HOSTS = [
     'host=web-1,dc=lon,switch=sw-01',
     'host=web-2,dc=lon,switch=sw-01',
@@ -20,9 +20,10 @@ DASHBOARD = 'https://grafana.example.com/d/hosts?var-host={{ index .Tags "host" 
 LINK_TO_DASHBOARD = {'http': {'alert-link': DASHBOARD}}  # an option of the members
 MINUTE = 60
 HOUR = 3600
+DAY = 24 * HOUR
 
-FLOOD = {'group-by': ['switch'], 'wait': '5s'}
-FLOOD_ID = 'hosts/pager:switch=sw-07'  # of its message
+GROUP_BY_SWITCH = {'group-by': ['switch'], 'wait': '5s'}
+STORM_ID = 'hosts/pager:switch=sw-07'  # of the notification about the failed switch
 
 TASKS = {
     'ping': """stream
@@ -31,7 +32,7 @@ TASKS = {
         .groupBy(*)
     |alert()
         .id('ping/{{ .Tags.host }}')
-        .message('{{ .Tags.host }} is {{ if eq .Level "OK" }}back{{ else }}unreachable{{ end }}')
+        .message('{{ .Tags.host }} is {{ if eq .Level "OK" }}reachable again{{ else }}unreachable{{ end }}')
         .crit(lambda: "percent_packet_loss" >= 100.0)
         .topic('hosts')
 """,
@@ -44,7 +45,7 @@ stream
         .groupBy(*)
     |alert()
         .id('cpu/{{ .Tags.host }}')
-        .message('CPU of {{ .Tags.host }} is at {{ .Fields.usage }} %')
+        .message('{{ .Tags.host }}: CPU usage is {{ .Fields.usage }}%')
         .warn(lambda: "usage" > warn)
         .crit(lambda: "usage" > crit)
         .stateChangesOnly()
@@ -56,7 +57,7 @@ stream
         .groupBy(*)
     |alert()
         .id('disk/{{ .Tags.host }}')
-        .message('Disk of {{ .Tags.host }} is {{ .Fields.used }} % full')
+        .message('{{ .Tags.host }}: disk is {{ .Fields.used }}% full')
         .warn(lambda: "used" > 85.0)
         .stateChangesOnly()
         .topic('servers')
@@ -95,7 +96,7 @@ def define(world):
     for handler, match in [('chat', []), ('on-call', ['level=CRITICAL'])]:
         spec = {'id': handler, 'kind': 'post', 'match': match, 'options': {'url': world.receiver_url}}
         world.members['one'].define_handler('servers', spec)
-    pager = {'id': 'pager', 'kind': 'post', 'options': {'url': world.receiver_url}, 'notify': FLOOD}
+    pager = {'id': 'pager', 'kind': 'post', 'options': {'url': world.receiver_url}, 'notify': GROUP_BY_SWITCH}
     world.members['one'].define_handler('hosts', pager)
     for name in NAMES:
         for topic, count in [('servers', 2), ('hosts', 1)]:
@@ -115,18 +116,20 @@ def wait_for_task(world, task):
         until('member %s runs task %s' % (name, task), lambda: world.get(name, '/tasks/' + task)['executing'])
 
 
-def flood_messages(world):
-    """The JSON of the messages that the pager has got about the failed switch."""
-    return [request.json for request in world.receiver.received('alerts') if request.json['id'] == FLOOD_ID]
+def storm_notifications(world):
+    """The JSON of the notifications that the pager has received about the failed switch."""
+    return [request.json for request in world.receiver.received('alerts') if request.json['id'] == STORM_ID]
 
 
 def cpu_usage(host, time, age):
-    """db-1 had two bad spells during the last day, and has been getting worse for ten minutes."""
+    """db-1 was busy twice in the last day, and has now been above a threshold for ten minutes."""
     noise = math.sin(time / 23) + random.uniform(-0.8, 0.8)
     if 'db-1' not in host:
         return 84 + noise if 'web-2' in host and 5 * HOUR < age < 6 * HOUR else 35 + 4 * noise
     if age <= 10 * MINUTE:
         return 90 + math.copysign(2 + 5 * math.tanh(abs(5 - age / MINUTE) / 3), 5 * MINUTE - age) + noise
+    if age <= 18 * MINUTE:
+        return 55 + 23 * ((18 - age / MINUTE) / 8) ** 2 + noise
     if 17 * HOUR < age < 18 * HOUR:
         return 94 + noise
     return 84 + noise if 17 * HOUR < age < 19 * HOUR or 8 * HOUR < age < 8.7 * HOUR else 55 + noise
@@ -145,8 +148,14 @@ def current(time, age=0):
     return ['%s %d' % (line, time * 1e9) for line in lines]
 
 
+def earlier_days(now):
+    """The week before `last_day`, in which nothing fires. Only previews read it."""
+    return [line for age in range(7 * DAY, 25 * HOUR, -10 * MINUTE) for line in current(now - age, age)]
+
+
 def last_day(now):
-    ages = [*range(25 * HOUR, 10 * MINUTE, -10 * MINUTE), *range(10 * MINUTE, -1, -10)]
+    """Recent points are denser, so that the plot of db-1's short incident has no holes."""
+    ages = [*range(25 * HOUR, 30 * MINUTE, -2 * MINUTE), *range(30 * MINUTE, -1, -10)]
     return [line for age in ages for line in current(now - age, age)]
 
 

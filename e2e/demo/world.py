@@ -4,13 +4,15 @@ the browser tests.
 
 import collections
 import os
+import re
 import shutil
 import subprocess
 import sys
 import tempfile
 import urllib.parse
 
-from harness.checks import CheckFailed, check
+from harness.api import Server
+from harness.checks import DEADLINE, CheckFailed, check, until
 from harness.influxd import Influxd
 from harness.member import DEFAULT_PORTS, Member, Ports, kapacitord, wait_until_all_are_ready
 from harness.ports import is_free
@@ -63,11 +65,25 @@ class World:
             process.kill()
         shutil.rmtree(self.dir, ignore_errors=True)
 
-    def start_influxd(self):
+    def start_influxd(self, binary='influxd', within=DEADLINE):
+        """Starts InfluxDB with the database `telegraf`. After a failure, `influxd` stays None."""
+        # The user's INFLUXDB_ variables would override our configuration, even the data directory.
+        unset = ['-u' + name for name in os.environ if name.startswith('INFLUXDB_')]
         dir = os.path.join(self.dir, 'influxdb')
-        self.influxd = Influxd(dir, host=HOST, ignores_ctrl_c=True)
-        self.influxd.run()
-        self.influxd.query('CREATE DATABASE telegraf')
+        influxd = Influxd(dir, command=['env', *unset, binary], host=HOST, ignores_ctrl_c=True)
+
+        def responds():
+            influxd.check_is_running()
+            return Server(influxd.address, within).ask('GET', '/ping').status == 204
+
+        try:
+            influxd.start()
+            until('%s responds' % influxd, responds, within)
+            influxd.query('CREATE DATABASE telegraf')
+        except BaseException:
+            influxd.kill()
+            raise
+        self.influxd = influxd
 
     def start_member(self, name, environment=None):
         options = list(self.options)
@@ -95,6 +111,13 @@ class World:
         """Follows the redirect, as a browser does."""
         member = self.members[name]
         return member.call('GET', urllib.parse.urljoin('/', member.ask('GET', '/').headers['Location']))
+
+    def submit_form(self, name, path, fields):
+        """Submits the form of a page in the web UI, as a browser does. Returns the next page."""
+        member = self.members[name]
+        token = re.search(r'name="token" value="([^"]+)"', member.call('GET', path)).group(1)
+        form = urllib.parse.urlencode({**fields, 'token': token})
+        return member.call('POST', path, form, {'Content-Type': 'application/x-www-form-urlencoded'})
 
     def metric(self, name, metric):
         return self.members[name].metrics()[metric]
