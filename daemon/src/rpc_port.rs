@@ -191,7 +191,7 @@ impl Port {
                 Ok(Reply::State(self.app.runner.state(header.from, request).await))
             }
             Some(Request::Compare(request)) => {
-                let influxdb_up_for = self.app.influxdbs.up_for();
+                let influxdb_up_for = self.app.ingest.sources.read().up_for(clock::both());
                 let page = self.app.ingest.write_log.write().serve(clock::instant(), request);
                 Ok(Reply::Log(rpc::LogPage { influxdb_up_for, ..page }))
             }

@@ -17,9 +17,8 @@ use app::status::statistics;
 use assemble::Base;
 use dataplane::cluster;
 use dataplane::cluster::member_handle::Disk;
-use dataplane::input::catch_up::gap_probe::Prober;
 use dataplane::input::compare_writes::Comparison;
-use dataplane::input::polling::Pollers;
+use dataplane::input::sources::SourcesDriver;
 use dataplane::input::subscriptions::{FirstPasses, warn_of_mode};
 use dataplane::input::udp::UdpListener;
 use dataplane::output::history_recorder::chronograf;
@@ -127,6 +126,7 @@ async fn start_parts(
     let (rpc_stop, rpc) = serve_rpc(&app, &problems, sockets.rpc);
     let member = &app.member;
     let seeds = config.cluster.seeds.clone();
+    let sources = SourcesDriver { influxdbs: app.influxdbs.clone(), ingest: app.ingest.clone() };
     let mut background = vec![
         tokio::spawn(MemberNotices { app: app.clone() }.run(notice_inbox, stopped_sender)),
         tokio::spawn(cluster::gossip_udp::receive(sockets.udp, member.clone())),
@@ -142,13 +142,13 @@ async fn start_parts(
         tokio::spawn(cluster::seeds::join(member.clone(), app.dialer.clone(), rpc_address, seeds)),
         tokio::spawn(app.overrides.clone().follow(member.clone())),
         tokio::spawn(comparison(&app).run()),
-        tokio::spawn(app.reader.sources.clone().survey()),
+        tokio::spawn(sources.run()),
+        tokio::spawn(app.reader.clone().run()),
         tokio::spawn(app.tasks.clone().restart_crashed(crashed_tasks)),
     ];
 
     #[cfg(debug_assertions)]
     background.push(tokio::spawn(super::later_release::exchange_specs(member.clone())));
-    background.extend(start_catch_up(&app));
     background.extend(start_tasks(&app).await);
     app.tasks.compare_with_shared(Some(written)).await;
     background.push(tokio::spawn(statistics::feed(app.clone())));
@@ -171,21 +171,9 @@ fn comparison(app: &App) -> Comparison {
         log: app.ingest.write_log.clone(),
         member: app.member.clone(),
         caller: app.dialer.caller.clone(),
-        subscriptions: app.subscriptions.clone(),
-        influxdbs: app.influxdbs.clone(),
+        sources: app.ingest.sources.clone(),
         recheck_tasks: Box::new(move || workers.iter().for_each(|worker| worker.give(Job::Check))),
     }
-}
-
-/// Starts reading the points that tasks lack from InfluxDB, unless `[task] catch-up` is off.
-fn start_catch_up(app: &App) -> Vec<JoinHandle<()>> {
-    if app.config.catch_up.is_zero() {
-        return Vec::new();
-    }
-    let reader = app.reader.clone();
-    let prober = Prober { reader: reader.clone(), ingest: app.ingest.clone() };
-    let pollers = Pollers::new(reader.clone(), &app.config);
-    vec![tokio::spawn(reader.run()), tokio::spawn(prober.run(pollers))]
 }
 
 /// Creates the InfluxDB clients and starts syncing subscriptions.

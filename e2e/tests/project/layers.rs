@@ -39,6 +39,7 @@ const TABLE: &[(&str, &[&str])] = &[
     ("rpc", &["model", "gossip", "dedup", "alert"]),
     ("member", &["model", "gossip", "dedup", "alert", "notify", "rpc"]),
     ("replica", &["model", "tick", "engine", "rpc", "member"]),
+    ("sources", &["model", "engine", "rpc", "member", "replica"]),
     ("connect", &[]),
     ("client", &["model", "tick", "alert", "receiver", "notify", "connect"]),
     ("influx", &["model", "connect"]),
@@ -55,7 +56,7 @@ const TABLE: &[(&str, &[&str])] = &[
         "sim",
         &[
             "model", "tick", "gossip", "dedup", "alert", "notify", "engine", "rpc", "member",
-            "replica",
+            "replica", "sources",
         ],
     ),
     ("kapacitor-operator", &["tick", "alert", "engine", "connect", "client", "influx"]),

@@ -19,7 +19,7 @@ use std::slice;
 use std::sync::Arc;
 use std::time::Duration;
 
-use model::{Point, Str, Tags, Time};
+use model::{Extent, Point, Str, Tags, Time};
 use serde_json::Value as Json;
 use tokio::time::timeout;
 
@@ -59,28 +59,16 @@ pub struct Measurements {
     pub name: Option<Str>,
 }
 
-/// The points of a measurement that are read.
-#[derive(Clone, Copy)]
-pub struct Extent<'a> {
-    pub times: &'a Range<Time>,
-    /// Only the series that have all tags of one entry. Without entries, all series.
-    pub series: &'a [Tags],
-    /// Only the newest point of each series.
-    pub only_latest: bool,
-}
-
-impl Extent<'_> {
-    /// The condition on tags in InfluxQL, or `None` if all series are read.
-    fn condition(&self) -> Option<String> {
-        let equals =
-            |(name, value): &(Str, Str)| format!("{}::tag = {}", ident(name), literal(value));
-        let has_all = |tags: &Tags| tags.iter().map(equals).collect::<Vec<_>>().join(" AND ");
-        let entries: Vec<_> = self.series.iter().map(has_all).collect();
-        if entries.is_empty() || entries.iter().any(String::is_empty) {
-            return None;
-        }
-        Some(format!("({})", entries.join(") OR (")))
+/// The condition on tags in InfluxQL that selects these [`Extent::series`], or `None` if all series
+/// are read.
+fn condition(series: &[Tags]) -> Option<String> {
+    let equals = |(name, value): &(Str, Str)| format!("{}::tag = {}", ident(name), literal(value));
+    let has_all = |tags: &Tags| tags.iter().map(equals).collect::<Vec<_>>().join(" AND ");
+    let entries: Vec<_> = series.iter().map(has_all).collect();
+    if entries.is_empty() || entries.iter().any(String::is_empty) {
+        return None;
     }
+    Some(format!("({})", entries.join(") OR (")))
 }
 
 impl Measurements {
@@ -107,7 +95,7 @@ impl Measurements {
         points: &mut Vec<Arc<Point>>,
     ) -> Result<(), String> {
         let mut select = Select::new("*", slice::from_ref(self), extent.times);
-        select.condition = extent.condition();
+        select.condition = condition(extent.series);
         select.layout = Layout::BySeries;
         select.only_latest = extent.only_latest;
 
@@ -132,18 +120,6 @@ impl Measurements {
                 .sort_by(|a, b| a.name.cmp(&b.name).then_with(|| a.tags.iter().cmp(b.tags.iter())));
         }
         Ok(())
-    }
-
-    /// The time of the newest point in a range.
-    ///
-    /// # Errors
-    /// If the query fails or takes too long. The text is only to be shown.
-    pub async fn newest(
-        &self,
-        client: &Client,
-        times: &Range<Time>,
-    ) -> Result<Option<Time>, String> {
-        Ok(newest_of_each(slice::from_ref(self), client, times).await?.into_values().max())
     }
 
     /// The number of points in a range, as far as the most frequent field tells.

@@ -78,6 +78,13 @@ pub struct Outage {
     pub why: Str,
 }
 
+impl Outage {
+    /// An outage that has begun at this time, and is still going on.
+    pub fn begin(since: Time, why: Str) -> Self {
+        Self { since, reached_elsewhere: since, end: None, why }
+    }
+}
+
 /// Where a task gets its data.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum TaskInput {

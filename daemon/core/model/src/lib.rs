@@ -8,6 +8,7 @@
 mod batch;
 mod byte_size;
 mod duration;
+mod extent;
 mod fields;
 mod group;
 mod hashes;
@@ -24,6 +25,7 @@ pub mod wire;
 pub use batch::{Batch, BatchPoint};
 pub use byte_size::ByteSize;
 pub use duration::Duration;
+pub use extent::Extent;
 pub use fields::{Fields, SortedMap, Tags};
 pub use group::{Dimensions, Group};
 pub use hashes::Hashes;

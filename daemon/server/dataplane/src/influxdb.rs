@@ -5,24 +5,20 @@
 
 pub mod cluster_writer;
 pub mod inventory;
-pub mod outage;
 pub mod query;
-mod survey;
 pub mod write;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
 
 use connect::{Tls, Trust};
-use engine::Outage;
-use influx::subscription_plan::Source;
 use influx::{Client, Login, Settings};
 use model::Str;
 use parking_lot::{Mutex, RwLock};
 use platform::access::tls::read_pem;
 use platform::config::InfluxDb;
 use platform::system::memory::Share;
+use sources::{Reply, Sources};
 use tokio::sync::Semaphore;
 
 /// Clients of all enabled `[[influxdb]]`.
@@ -55,31 +51,41 @@ impl Clients {
     }
 }
 
+/// The member's [`Sources`]. Hold the lock only briefly, because every write needs it, and take it
+/// before that of the write log.
+pub type SharedSources = Arc<RwLock<Sources>>;
+
+/// What the result of a request says about whether InfluxDB is up.
+pub(crate) fn reply_of<T>(result: &Result<T, influx::Error>) -> Reply {
+    match result {
+        Err(error) if error.is_timeout() => Reply::TimedOut(error.to_string().into()),
+        Err(error) if error.is_outage() => Reply::Unreachable(error.to_string().into()),
+        _ => Reply::Answered,
+    }
+}
+
 /// The clients currently in use.
-#[derive(Debug, Default)]
+#[derive(Default)]
 pub struct InfluxDbs {
+    pub sources: SharedSources,
     clients: RwLock<Arc<Clients>>,
     /// Limits concurrent batch queries per InfluxDB, so that one that hangs does not delay the
     /// others.
     queries: Mutex<BTreeMap<Str, Arc<Semaphore>>>,
-    outages: Mutex<BTreeMap<Str, Outage>>,
-    /// The databases that have got writes during the latest outage of each InfluxDB.
-    bypasses: Mutex<BTreeMap<Str, outage::Bypass>>,
-    /// For each audience, the id of the alert that tells it about the latest outage.
-    reporters: Mutex<BTreeMap<Str, Str>>,
-    /// This member is short of CPU, so a timeout says nothing about InfluxDB.
-    is_member_slow: AtomicBool,
-    /// The points that each InfluxDB sends to this member, if that is known.
-    subscribed: Mutex<BTreeMap<Str, BTreeSet<Source>>>,
-    /// What each InfluxDB had when it was last asked.
-    contents: Mutex<BTreeMap<Str, survey::Contents>>,
     /// The inventory for the last task that was defined, with its time.
     last_inventory: Mutex<Option<(std::time::Instant, Arc<inventory::Inventory>)>>,
 }
 
 impl InfluxDbs {
+    pub fn new(sources: Sources) -> Self {
+        Self { sources: Arc::new(RwLock::new(sources)), ..Self::default() }
+    }
+
     pub(crate) fn set(&self, clients: Clients) {
+        let names: Vec<_> = clients.by_name.keys().cloned().collect();
+        let default = clients.default.clone();
         *self.clients.write() = Arc::new(clients);
+        self.sources.write().set_servers(&names, default);
     }
 
     pub fn now(&self) -> Arc<Clients> {

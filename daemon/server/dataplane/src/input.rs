@@ -4,15 +4,14 @@
 //! Live points then pass [`ingest`], which logs the write and puts its points into the
 //! [`task_queue`] of each task that wants them. [`subscriptions`] makes InfluxDB send points,
 //! [`compare_writes`] finds those that only other members got, and [`catch_up`] reads those that
-//! all of them missed, from the InfluxDB that [`sources`] names. [`polling`] reads the points that
-//! nothing sends.
+//! all of them missed. [`sources`] pings and probes InfluxDB, and polls the points that nothing
+//! sends.
 
 pub mod catch_up;
 pub mod compare_writes;
 pub mod gzip;
 pub mod ingest;
 pub mod loopback;
-pub mod polling;
 pub mod sources;
 pub mod subscriptions;
 pub mod task_queue;

@@ -29,6 +29,7 @@ use model::{MemberId, Str};
 use parking_lot::Mutex;
 use platform::system::{clock, panics};
 use replica::TaskSpec;
+use sources::Arrival;
 use xxhash_rust::xxh3::xxh3_64;
 
 use self::booting::Booting;
@@ -46,7 +47,6 @@ use crate::influxdb::cluster_writer::ClusterWriter;
 use crate::input::catch_up::Reader;
 use crate::input::catch_up::measurements;
 use crate::input::ingest::Ingest;
-use crate::input::subscriptions::Subscriptions;
 use crate::input::task_queue::TaskQueue;
 use crate::output::deliver::services::Services;
 use crate::output::kubernetes;
@@ -107,7 +107,6 @@ pub struct TaskContext {
     pub services: Arc<Services>,
     pub influxdbs: Arc<InfluxDbs>,
     pub cluster_writer: Arc<ClusterWriter>,
-    pub subscriptions: Arc<Subscriptions>,
     pub reader: Arc<Reader>,
     /// `[task] catch-up`
     pub catch_up: model::Duration,
@@ -345,7 +344,8 @@ impl Runner {
 
     /// See [`TaskSpec::lags`].
     fn lags(&self, plan: &Plan, settings: &Settings) -> BTreeMap<Str, model::Duration> {
-        let newest = &self.ingest.newest;
+        let sources = self.ingest.sources.read();
+        let newest = sources.newest();
         let mut lags = BTreeMap::new();
         for Measurements { dbrp, name } in measurements(&settings.dbrps, &plan.wanted()) {
             for name in name.map_or_else(|| newest.measurements(&dbrp), |name| vec![name]) {
@@ -362,7 +362,7 @@ impl Runner {
     fn catch_up(&self, task: &TaskDefinition) -> model::Duration {
         let has_source = || {
             let dbrps = self.settings(task).dbrps;
-            dbrps.iter().any(|dbrp| !self.context.reader.sources.names(dbrp).is_empty())
+            dbrps.iter().any(|dbrp| !self.context.reader.servers_of(dbrp).is_empty())
         };
         let is_stored =
             task.kind == TaskKind::Batch || (has_source() && !self.reads_statistics(task));
@@ -395,8 +395,15 @@ impl Runner {
         let dbrps = stream.flat_map(|handle| handle.spec.settings.dbrps.iter());
         // The member makes its statistics itself.
         let external = dbrps.filter(|dbrp| Some(*dbrp) != self.context.statistics.as_ref());
-        let sources = &self.context.reader.sources;
-        external.map(|dbrp @ (db, rp)| (format!("{db}.{rp}"), sources.arrival(dbrp))).collect()
+        let sources = self.ingest.sources.read();
+        let arrival = |dbrp| match sources.arrival(clock::instant(), dbrp) {
+            Arrival::None => client::task::Arrival::None,
+            Arrival::Subscription => client::task::Arrival::Subscription,
+            Arrival::Pushed => client::task::Arrival::Pushed,
+            Arrival::Polled => client::task::Arrival::Polled,
+            Arrival::PolledAndPushed => client::task::Arrival::PolledAndPushed,
+        };
+        external.map(|dbrp @ (db, rp)| (format!("{db}.{rp}"), arrival(dbrp))).collect()
     }
 
     /// Returns the conditions on tags by which the index finds a running task.

@@ -227,7 +227,7 @@ impl backtest::InfluxDb for Job {
     }
 
     fn name_for(&self, dbrp: &(Str, Str)) -> Str {
-        let sources = self.runner.reader().sources.names(dbrp);
+        let sources = self.runner.reader().servers_of(dbrp);
         self.current.influxdb().or(sources.first().map(|name| &**name)).unwrap_or_default().into()
     }
 }

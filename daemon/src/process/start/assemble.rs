@@ -13,13 +13,12 @@ use dataplane::cluster::keys::{self, Keys};
 use dataplane::cluster::member_handle::{self, Disk, MemberHandle};
 use dataplane::cluster::overrides::Overrides;
 use dataplane::cluster::probe::{Dialer, api_client};
+use dataplane::influxdb::InfluxDbs;
 use dataplane::influxdb::cluster_writer::ClusterWriter;
 use dataplane::influxdb::write::Writer;
-use dataplane::influxdb::{InfluxDbs, outage};
 use dataplane::input::catch_up::Reader;
 use dataplane::input::catch_up::crash_guard::Attempts;
 use dataplane::input::ingest::Ingest;
-use dataplane::input::sources::Sources;
 use dataplane::input::subscriptions::{SubscriberIdentity, SubscriptionSyncs, Subscriptions};
 use dataplane::input::udp::UdpInputs;
 use dataplane::input::write_log::SharedLog;
@@ -60,6 +59,7 @@ use rules::recordings::Recordings;
 use rules::replays::Replays;
 use rules::tasks::Tasks;
 use rules::tasks::shared::SharedChanges;
+use sources::{PollLimits, Sources};
 use tokio::net::UdpSocket;
 use tokio::runtime::Handle as Runtime;
 use tokio::sync::mpsc::UnboundedSender;
@@ -108,10 +108,11 @@ impl Base {
             rejections: Arc::new(Rejections::new("rpc")),
         };
 
-        let ingest = Ingest::new(&config.default_retention_policy, write_log);
-        let ingest = Arc::new(ingest.with_cache_bytes(memory::Share::Caches.bytes()));
-        let influxdbs = Arc::<InfluxDbs>::default();
-        tokio::spawn(outage::watch(Arc::downgrade(&influxdbs)));
+        let influxdbs = Arc::new(InfluxDbs::new(Sources::new(poll_limits(&config))));
+        let ingest = Ingest::new(&config.default_retention_policy, write_log)
+            .with_sources(influxdbs.sources.clone())
+            .with_cache_bytes(memory::Share::Caches.bytes());
+        let ingest = Arc::new(ingest);
         let influxdb_writer = Writer::new(influxdbs.clone(), Runtime::current());
         let cluster_writer = Arc::new(ClusterWriter::new(handle.clone(), influxdb_writer.clone()));
 
@@ -181,7 +182,7 @@ impl Base {
     }
 
     /// Reads the task definitions without starting any task.
-    fn open_tasks(&self, subscriptions: Arc<Subscriptions>) -> anyhow::Result<Arc<Tasks>> {
+    fn open_tasks(&self) -> anyhow::Result<Arc<Tasks>> {
         let Self { config, store, services, identity, .. } = self;
         let server = Arc::new(ServerInfo {
             hostname: config.hostname.as_str().into(),
@@ -202,17 +203,12 @@ impl Base {
             influxdbs: self.influxdbs.clone(),
             cluster_writer: self.task_host.cluster_writer.clone(),
             reader: Arc::new(Reader::new(
-                Sources {
-                    influxdbs: self.influxdbs.clone(),
-                    subscriptions: subscriptions.clone(),
-                    ingest: self.ingest.clone(),
-                },
+                self.influxdbs.clone(),
                 memory_limit,
                 Attempts::open(&config.data_dir, clock::now()),
             )),
             catch_up: model::Duration(config.catch_up.as_nanos() as i64),
             lateness: model::Duration(config.lateness.as_nanos() as i64),
-            subscriptions,
             delay_per_member: config.alert.delay_per_member,
             disabled_handlers: Arc::new(
                 disabled.iter().map(|kind| Str::from(kind.as_str())).collect(),
@@ -255,7 +251,7 @@ impl Base {
         crash_file: CrashFile,
     ) -> anyhow::Result<App> {
         let subscriptions = Arc::new(Subscriptions::new(self.identity));
-        let tasks = self.open_tasks(subscriptions.clone())?;
+        let tasks = self.open_tasks()?;
         let Self { config, store, member, services, dialer, ingest, task_host, .. } = self;
         let recordings =
             Arc::new(Recordings::open(&config.replay.dir, store.clone(), tasks.clone())?);
@@ -352,4 +348,11 @@ fn services(
         external_url: config.http.external_url.clone().unwrap_or_default(),
         api: format!("{scheme}://{api}/kapacitor/v1"),
     }))
+}
+
+/// Returns `None` if `[task] catch-up` is off, and with it polling.
+fn poll_limits(config: &Config) -> Option<PollLimits> {
+    let lateness = model::Duration(config.lateness.as_nanos() as i64);
+    let catch_up = model::Duration(config.catch_up.as_nanos() as i64);
+    (catch_up.0 > 0).then(|| PollLimits::new(lateness, catch_up, memory::Share::State.bytes()))
 }

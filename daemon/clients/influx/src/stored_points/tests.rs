@@ -100,7 +100,6 @@ fn a_series_must_have_all_tags_of_one_entry() {
             Some(r#"("a"::tag = 'x' AND "b"::tag = 'x') OR ("c"::tag = 'x')"#),
         ),
     ] {
-        let extent = Extent { times: &TIMES, series: &series, only_latest: false };
-        assert_eq!(extent.condition().as_deref(), expected);
+        assert_eq!(condition(&series).as_deref(), expected);
     }
 }

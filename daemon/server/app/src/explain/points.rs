@@ -7,9 +7,9 @@ use std::sync::Arc;
 use dataplane::input::ingest::{Inbox, Tap, Target};
 use dataplane::input::task_queue::TaskQueue;
 use engine::TaskKey;
-use influx::stored_points::{Extent, Measurements};
+use influx::stored_points::Measurements;
 use influx::{Client, ident};
-use model::{Duration, Point, Str, Tags, Time};
+use model::{Duration, Extent, Point, Str, Tags, Time};
 use parking_lot::Mutex;
 use platform::system::clock;
 use replica::Points;
@@ -57,7 +57,7 @@ pub(super) async fn latest(inquiry: &Inquiry<'_>) -> Samples {
     // Removing the tap waits until the task has got the write that the listener has heard.
     drop(tap);
     let heard = std::mem::take(&mut *listener.heard.lock());
-    let is_subscribed = |dbrp| inquiry.app.subscriptions.includes(dbrp);
+    let is_subscribed = |dbrp| inquiry.app.ingest.sources.read().selects(dbrp);
     match in_influxdb {
         Ok(Stored::Points(points)) => {
             samples.is_stored = true;
@@ -205,9 +205,9 @@ fn sources(inquiry: &Inquiry<'_>) -> Vec<(Measurements, Arc<Client>)> {
     let clients = influxdbs.now();
     let mut sources = Vec::new();
     for measurements in measurements(inquiry) {
-        let mut names = reader.sources.names(&measurements.dbrp);
+        let mut names = reader.servers_of(&measurements.dbrp);
         if names.is_empty() {
-            names.push(String::new());
+            names.push(Str::default());
         }
         let found = names.iter().filter_map(|name| clients.get(name));
         sources.extend(found.map(|(_, client)| (measurements.clone(), client.clone())));

@@ -95,7 +95,7 @@ impl InfluxDbs {
 }
 
 /// Adds the databases of one InfluxDB, and the contents of the `wanted` ones.
-pub(super) async fn list(
+pub(crate) async fn list(
     client: &Client,
     wanted: &BTreeSet<&str>,
     all: &mut Inventory,

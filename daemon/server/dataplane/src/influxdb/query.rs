@@ -7,9 +7,10 @@ use connect::response::MemoryReservation;
 use engine::{Query, Series, SeriesList};
 use influx::Client;
 use model::Str;
+use platform::system::clock;
 use tokio::sync::OwnedSemaphorePermit;
 
-use super::InfluxDbs;
+use super::{InfluxDbs, reply_of};
 
 /// Maximum concurrent queries per InfluxDB. More would slow it down for all its users.
 pub(super) const MAX_QUERIES: usize = 64;
@@ -45,7 +46,7 @@ pub async fn query(
 ) -> Result<(Vec<Series>, MemoryReservation), QueryError> {
     let (name, client, _permit) = admit(influxdbs, &query).await?;
     let answer = client.select(&query.statement).await;
-    influxdbs.note_answer(&name, &answer);
+    influxdbs.sources.write().handle_reply(clock::both(), &name, reply_of(&answer));
     let (SeriesList(series), reservation) = answer?;
     Ok((series, reservation))
 }

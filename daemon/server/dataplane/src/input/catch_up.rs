@@ -1,12 +1,10 @@
 //! Reads the points that tasks lack from InfluxDB. [`replica::Replica`] decides which those are.
 //!
 //! Requests for the same measurements that come close together are served in one `round`.
-//! [`gap_probe`] finds the gaps of running tasks.
 
 mod budget;
 pub mod crash_guard;
 mod cutoff;
-pub mod gap_probe;
 mod round;
 
 use std::collections::BTreeMap;
@@ -15,7 +13,7 @@ use std::time::Duration;
 
 use engine::Filter;
 use influx::Client;
-use model::Time;
+use model::{Str, Time};
 use parking_lot::Mutex;
 use platform::system::clock;
 use replica::{Dbrp, Read, Slice, TaskSpec};
@@ -25,7 +23,7 @@ use tokio::time::{Instant, sleep};
 pub(crate) use self::budget::measurements;
 use self::crash_guard::Attempts;
 use self::round::{Hanging, Round};
-use super::sources::Sources;
+use crate::influxdb::InfluxDbs;
 
 /// A round begins when no further request has come for this long.
 const QUIET_TIME: Duration = Duration::from_millis(300);
@@ -42,7 +40,7 @@ const MIN_SLICE_POINTS: usize = 5_000;
 const MAX_SLICE_POINTS: usize = 150_000;
 
 pub struct Reader {
-    pub sources: Sources,
+    influxdbs: Arc<InfluxDbs>,
     /// Slices grow or shrink to about this many points.
     slice_points: usize,
     attempts: Attempts,
@@ -74,16 +72,21 @@ pub(crate) struct Reading {
 }
 
 impl Reader {
-    pub fn new(sources: Sources, memory_limit: usize, attempts: Attempts) -> Self {
+    pub fn new(influxdbs: Arc<InfluxDbs>, memory_limit: usize, attempts: Attempts) -> Self {
         let slice_points =
             (memory_limit / BYTES_PER_SLICE_POINT).clamp(MIN_SLICE_POINTS, MAX_SLICE_POINTS);
-        Self { sources, slice_points, attempts, short: Lane::default(), long: Lane::default() }
+        Self { influxdbs, slice_points, attempts, short: Lane::default(), long: Lane::default() }
     }
 
-    /// The InfluxDBs that have the points of this database.
+    /// The names of the InfluxDBs that have the points of this database.
+    pub fn servers_of(&self, dbrp: &Dbrp) -> Vec<Str> {
+        self.influxdbs.sources.read().servers_of(dbrp)
+    }
+
+    /// The clients of those InfluxDBs.
     pub(crate) fn clients(&self, dbrp: &Dbrp) -> Vec<Arc<Client>> {
-        let clients = self.sources.influxdbs.now();
-        let names = self.sources.names(dbrp);
+        let clients = self.influxdbs.now();
+        let names = self.servers_of(dbrp);
         names.iter().filter_map(|name| Some(clients.get(name)?.1.clone())).collect()
     }
 

@@ -12,18 +12,16 @@ use rpc::{Answer, CompareRequest, Refusal, Reply, Request};
 use tokio::task::JoinSet;
 use tokio::time::{MissedTickBehavior, interval};
 
-use super::subscriptions::Subscriptions;
 use super::write_log::SharedLog;
 use crate::cluster::call::Caller;
 use crate::cluster::member_handle::MemberHandle;
-use crate::influxdb::InfluxDbs;
+use crate::influxdb::SharedSources;
 
 pub struct Comparison {
     pub log: Arc<SharedLog>,
     pub member: MemberHandle,
     pub caller: Caller,
-    pub subscriptions: Arc<Subscriptions>,
-    pub influxdbs: Arc<InfluxDbs>,
+    pub sources: SharedSources,
     /// Makes all tasks check whether they have missed writes.
     pub recheck_tasks: Box<dyn Fn() + Send + Sync>,
 }
@@ -58,7 +56,6 @@ impl Comparison {
                 Some(Ok((from, answer))) = calls.join_next() => self.end(from, answer),
             }
             self.log.compared();
-            self.influxdbs.set_member_slow(self.log.read().contact.is_slow());
             let found = self.log.read().contact.slowness();
             if found != slowness {
                 slowness.clone_from(&found);
@@ -92,7 +89,7 @@ impl Comparison {
     fn end(&self, from: MemberId, answer: Option<Answer>) {
         let page = match answer {
             Some(Ok(Reply::Log(page))) => {
-                self.influxdbs.note_up_elsewhere(page.influxdb_up_for);
+                self.sources.write().handle_up_elsewhere(clock::now(), page.influxdb_up_for);
                 Some(page)
             }
             Some(Err(Refusal::Removed { .. })) => {
@@ -101,7 +98,8 @@ impl Comparison {
             }
             _ => None,
         };
-        let subscribes = |dbrp: &Dbrp| self.subscriptions.includes(dbrp);
+        let sources = self.sources.read();
+        let subscribes = |dbrp: &Dbrp| sources.selects(dbrp);
         let mut log = self.log.write();
         log.handle_page(clock::instant(), from, page, subscribes);
         // This happens under the same lock, so that no task goes on with only a part of the writes.

@@ -1,13 +1,10 @@
 //! Logs writes, and routes their points to the tasks that want them.
 
 mod invalid_lines;
-mod name_quota;
-mod newest;
-pub mod polls;
-mod received;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{Hash as _, Hasher as _};
+use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, LazyLock};
 
 use engine::{Index, TaskKey};
@@ -18,16 +15,15 @@ use platform::system::clock;
 use replica::{Dbrp, Instant, Logged, Points, Polled, WriteLog, fingerprint};
 use rpc::{LogPosition, WriteKind};
 use rustc_hash::FxHasher;
+use sources::PointCounts;
 use tokio::time::timeout;
 
 use self::invalid_lines::InvalidLines;
-use self::newest::NewestPoints;
-use self::polls::Polls;
-use self::received::{PointCounts, Received};
 use super::loopback::quota::LoopbackQuota;
 use super::loopback::{LoopbackPoints, POINT_BYTES};
 use super::task_queue::{Admission, TaskQueue, WRITE_TIMEOUT};
 use super::write_log::SharedLog;
+use crate::influxdb::SharedSources;
 
 /// Size of the interner pool: one for each write that is likely to run concurrently.
 static INTERNERS: LazyLock<usize> =
@@ -77,9 +73,8 @@ pub struct Ingest {
     interners: Mutex<Vec<Interner>>,
     /// The memory that each interner may take.
     interner_bytes: Option<usize>,
-    received: Mutex<Received>,
-    pub(crate) newest: NewestPoints,
-    pub polls: Arc<Polls>,
+    pub sources: SharedSources,
+    pub poll_counts: PollCounts,
     pub invalid_lines: InvalidLines,
     /// Databases for which the warning about a missing retention policy has been logged.
     logged: Mutex<BTreeSet<Str>>,
@@ -90,6 +85,14 @@ pub struct Ingest {
     /// Shared by the writes that are between parsing and the log: see [`Ingest::hold_writes`].
     under_way: RwLock<()>,
     pub loopback_quota: Arc<LoopbackQuota>,
+}
+
+/// What all polls have cost.
+#[derive(Default)]
+pub struct PollCounts {
+    pub queries: AtomicU64,
+    /// The number of points that the queries have returned, new or not.
+    pub points_read: AtomicU64,
 }
 
 /// The outcome of a write.
@@ -118,6 +121,11 @@ impl Ingest {
             write_log,
             ..Self::default()
         }
+    }
+
+    /// Tells these sources about all writes.
+    pub fn with_sources(self, sources: SharedSources) -> Self {
+        Self { sources, ..self }
     }
 
     /// Bounds the memory of the parser's caches.
@@ -205,16 +213,13 @@ impl Ingest {
         let write = self.is_logged(&dbrp).then(|| fingerprint(&dbrp, seed as u64, body.as_ref()));
         // The body may be large, and passing its points on takes time.
         drop(body);
-        if kind != WriteKind::Local {
-            self.newest.note(&dbrp, &measurements, clock::now());
-        }
+        self.sources.write().handle_write(clock::both(), &dbrp, kind, &measurements, &points);
         self.count(&dbrp, measurements.iter().map(|counted| (&counted.name, counted.lines)));
         if retention_policy.is_empty()
             && let Some(warning) = self.missed(database, policy)
         {
             tracing::warn!(service = "http", "{warning}");
         }
-        self.polls.note_pushed(&dbrp, &points);
         let full = write.map(|write| {
             self.distribute(&dbrp, points, bytes, |log, now| log.add(now, &dbrp, kind, write))
         });
@@ -222,7 +227,7 @@ impl Ingest {
     }
 
     /// The destination of a write, whose retention policy may be empty.
-    pub(crate) fn dbrp(&self, database: &str, retention_policy: &str) -> Dbrp {
+    fn dbrp(&self, database: &str, retention_policy: &str) -> Dbrp {
         let policy = match retention_policy {
             "" => self.default_retention_policy.as_str(),
             given => given,
@@ -236,12 +241,6 @@ impl Ingest {
             let add = |log: &mut WriteLog, now| log.add_polled(now, dbrp, polled);
             wait_for_room(self.distribute(dbrp, write.to_vec(), 0, add)).await;
         }
-    }
-
-    /// Counts the points of a measurement that a poll has found for the first time.
-    pub(crate) fn count_polled(&self, dbrp: &Dbrp, measurement: &Str, count: usize, newest: Time) {
-        self.received.lock().add(dbrp, true, None, std::iter::once((measurement, count)));
-        self.newest.note_polled(dbrp, measurement, newest, clock::now());
     }
 
     /// True if the writes to a database go into the log. A task that moves here takes only a state
@@ -330,9 +329,17 @@ impl Ingest {
         self.routes.read().index.pairs().cloned().collect()
     }
 
-    /// See [`Index::measurements`].
-    pub(crate) fn wanted_measurements(&self, dbrp: &Dbrp) -> BTreeSet<Option<Str>> {
-        self.routes.read().index.measurements(dbrp)
+    /// The measurements that tasks read.
+    pub(crate) fn wanted(&self) -> sources::Wanted {
+        let index = &self.routes.read().index;
+        index.pairs().map(|dbrp| (dbrp.clone(), index.measurements(dbrp))).collect()
+    }
+
+    /// True if a write for all members must be refused, so that its writer moves to another one.
+    pub fn refuses_writes(&self, database: &str, retention_policy: &str) -> bool {
+        let dbrp = self.dbrp(database, retention_policy);
+        let sources = self.sources.read();
+        sources.refuses_writes(&dbrp, &self.write_log.read())
     }
 
     /// Ingests points that the member generates itself. They are not counted as received.
@@ -417,31 +424,16 @@ impl Ingest {
 
     fn count<'a>(&self, dbrp: &Dbrp, points: impl Iterator<Item = (&'a Str, usize)>) {
         let is_wanted = self.is_wanted(&dbrp.0, &dbrp.1);
-        self.received.lock().add(dbrp, is_wanted, Some(clock::instant()), points);
+        self.sources.write().count_write(clock::instant(), dbrp, is_wanted, points);
     }
 
     pub fn has_received(&self, dbrp: &Dbrp, measurement: &Str) -> bool {
-        self.received.lock().has(dbrp, measurement)
-    }
-
-    /// When a measurement that tasks read last came in any other way than by polling.
-    pub(crate) fn last_push(&self, dbrp: &Dbrp) -> Option<Instant> {
-        let wanted = self.wanted_measurements(dbrp);
-        // The empty name stands for all that did not fit into the quota.
-        let is_wanted = |name: &Str| {
-            name.is_empty() || wanted.contains(&None) || wanted.contains(&Some(name.clone()))
-        };
-        self.received.lock().last_push(dbrp, is_wanted)
-    }
-
-    /// True if points were pushed, and all of them were meant for this member only.
-    pub(crate) fn is_fed_locally(&self, dbrp: &Dbrp) -> bool {
-        self.last_push(dbrp).is_some() && self.newest.measurements(dbrp).is_empty()
+        self.sources.read().has_received(dbrp, measurement)
     }
 
     /// Points received by (database, retention policy, measurement).
     pub fn received(&self) -> PointCounts {
-        self.received.lock().all()
+        self.sources.read().received()
     }
 }
 
@@ -547,7 +539,12 @@ mod tests {
         let write = |database: &str, name: &str| {
             let line = format!("{name} v=1 0");
             ingest.route(WriteKind::Subscription, database, "r", Precision::Nanos, Time(0), line);
-            ingest.newest.get(&(database.into(), "r".into()), Some(&name.into())).is_some()
+            ingest
+                .sources
+                .read()
+                .newest()
+                .get(&(database.into(), "r".into()), Some(&name.into()))
+                .is_some()
         };
         assert!(!write("d", &"m".repeat(60_000)));
         let remembered = (0..20_000).filter(|n| write(&format!("d{n}"), "m")).count();

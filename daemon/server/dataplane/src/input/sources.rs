@@ -1,168 +1,129 @@
-//! Decides which InfluxDB has the points of a database, and in which way they come here.
+//! Makes the requests that [`sources::Sources`] asks for: pings, surveys, probes and polls.
 //!
-//! A subscription tells both. Points at `/cluster`, from a replication or from Telegraf, count as
-//! stored if an InfluxDB has their database and each of their measurements that tasks read.
+//! Nothing here decides when to make one, or what its result means.
 
-use std::collections::BTreeMap;
+mod database;
+mod notice;
+
+use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::time::Duration;
 
-use client::task::Arrival;
+use influx::{Client, Error};
 use model::Str;
 use platform::system::clock;
-use replica::Dbrp;
-use rpc::WriteKind;
-use tokio::time::{Instant, sleep};
+use replica::Polled;
+use sources::{Catalog, Contents, Findings, Output, Poll, PollError, Probe, SurveyError};
+use tokio::task::JoinSet;
+use tokio::time::{sleep, timeout};
 
+use self::database::{NewestPoints, PolledDatabase};
 use super::ingest::Ingest;
-use super::subscriptions::Subscriptions;
-use crate::influxdb::InfluxDbs;
+use crate::influxdb::inventory::{Inventory, list};
+use crate::influxdb::{InfluxDbs, reply_of};
 
-/// While surveys fail or miss something, the interval between them doubles within these bounds.
-const MIN_SURVEY_INTERVAL: Duration = Duration::from_secs(1);
-const MAX_SURVEY_INTERVAL: Duration = Duration::from_mins(1);
-
-/// Interval between checks for a reason to survey early.
-const CHECK_INTERVAL: Duration = Duration::from_millis(500);
-
-/// A database has no writer if nothing was pushed for this long. CloudWatch writes every 5 minutes.
-const PUSH_TIMEOUT: Duration = Duration::from_mins(6);
-/// The same for a database that is not probed, where nothing else would notice that a single write
-/// by hand was no writer. Telegraf flushes every 10 s.
-const UNPROBED_PUSH_TIMEOUT: Duration = Duration::from_secs(15);
-/// A polled database is shown as pushed, too, for this long after a push.
-const PUSH_SHOWN: Duration = Duration::from_mins(1);
-
-#[derive(Clone)]
-pub struct Sources {
+/// Runs the member's [`sources::Sources`].
+pub struct SourcesDriver {
     pub influxdbs: Arc<InfluxDbs>,
-    pub subscriptions: Arc<Subscriptions>,
     pub ingest: Arc<Ingest>,
 }
 
-impl Sources {
-    /// The names of the InfluxDBs from which to read the past of a database.
-    pub fn names(&self, dbrp: &Dbrp) -> Vec<String> {
-        if self.subscribes(dbrp) {
-            return self.subscriptions.sources(dbrp);
-        }
-        // A query would take an empty retention policy for the default one.
-        if dbrp.1.is_empty() {
-            return Vec::new();
-        }
-        let name = self.influxdbs.likeliest_for(&dbrp.0);
-        name.iter().map(ToString::to_string).collect()
-    }
-
-    /// How the points that InfluxDB has of a database come here. Returns `None` if InfluxDB cannot
-    /// tell which of them are missing.
-    pub(crate) fn way(&self, dbrp: &Dbrp) -> Option<WriteKind> {
-        if self.subscribes(dbrp) {
-            return Some(WriteKind::Subscription);
-        }
-        let is_stored = self.influxdbs.has_all(dbrp, &self.measurements(dbrp))
-            && !self.ingest.is_fed_locally(dbrp);
-        is_stored.then_some(WriteKind::Cluster)
-    }
-
-    /// How the points of a database reach this member at present.
-    pub fn arrival(&self, dbrp: &Dbrp) -> Arrival {
-        match self.is_polled(dbrp) {
-            true if self.was_pushed_within(dbrp, PUSH_SHOWN) => Arrival::PolledAndPushed,
-            true => Arrival::Polled,
-            false if self.influxdbs.is_subscribed(dbrp) => Arrival::Subscription,
-            false if self.ingest.last_push(dbrp).is_some() => Arrival::Pushed,
-            false => Arrival::None,
-        }
-    }
-
-    /// True if a writer sends points of this database that tasks read.
-    pub(crate) fn is_pushed(&self, dbrp: &Dbrp) -> bool {
-        let is_probed = self.way(dbrp).is_some();
-        self.was_pushed_within(dbrp, if is_probed { PUSH_TIMEOUT } else { UNPROBED_PUSH_TIMEOUT })
-    }
-
-    fn was_pushed_within(&self, dbrp: &Dbrp, time: Duration) -> bool {
-        self.ingest.last_push(dbrp).is_some_and(|at| clock::instant() < at + time)
-    }
-
-    fn is_polled(&self, dbrp: &Dbrp) -> bool {
-        self.ingest.write_log.read().polled().any(|polled| polled == dbrp)
-    }
-
-    /// True if InfluxDB has this database, but neither it nor a writer sends its points.
-    pub fn needs_polling(&self, dbrp: &Dbrp) -> bool {
-        !self.has_subscription(dbrp) && self.influxdbs.has_all(dbrp, &[]) && !self.is_pushed(dbrp)
-    }
-
-    /// True if a write for all members must be refused, so that its writer moves to another one.
-    /// This member could not pass it on, and polls the same points from InfluxDB.
-    pub fn refuses_writes(&self, database: &str, retention_policy: &str) -> bool {
-        if !self.ingest.write_log.read().contact.is_outnumbered() {
-            return false;
-        }
-        let dbrp = self.ingest.dbrp(database, retention_policy);
-        self.is_polled(&dbrp)
-            && self.way(&dbrp) == Some(WriteKind::Cluster)
-            && !self.ingest.polls.troubles().contains_key(&dbrp)
-    }
-
-    /// True if the database has a subscription over any protocol, or should have one.
-    pub(crate) fn has_subscription(&self, dbrp: &Dbrp) -> bool {
-        self.influxdbs.is_subscribed(dbrp) || self.subscribes(dbrp)
-    }
-
-    /// True if a subscription over HTTP brings the points, or will once the database exists.
-    fn subscribes(&self, dbrp: &Dbrp) -> bool {
-        let names = self.subscriptions.sources(dbrp);
-        let has = |name: &str| self.influxdbs.has_database(name, &dbrp.0);
-        let is_elsewhere = || {
-            names.iter().all(|name| has(name) == Some(false))
-                && self.influxdbs.likeliest_for(&dbrp.0).and_then(|name| has(&name)) == Some(true)
-        };
-        !names.is_empty() && !is_elsewhere()
-    }
-
-    /// The measurements that tasks read, and that have come for all members.
-    fn measurements(&self, dbrp: &Dbrp) -> Vec<Str> {
-        let wanted = self.ingest.wanted_measurements(dbrp);
-        let mut names = self.ingest.newest.measurements(dbrp);
-        names.retain(|name| wanted.contains(&None) || wanted.contains(&Some(name.clone())));
-        names
-    }
-
-    /// The [`Self::measurements`] of each database that tasks read without a subscription.
-    fn needs(&self) -> BTreeMap<Dbrp, Vec<Str>> {
-        let dbrps = self.ingest.wanted_dbrps().into_iter().filter(|dbrp| !self.subscribes(dbrp));
-        dbrps.map(|dbrp| (dbrp.clone(), self.measurements(&dbrp))).collect()
-    }
-
-    /// Surveys the InfluxDBs once a minute, when one is back, and when they or the needs of tasks
-    /// change. Runs until it is aborted.
-    pub async fn survey(self) {
-        let mut interval = MIN_SURVEY_INTERVAL;
+impl SourcesDriver {
+    /// Runs until it is aborted, which also ends the requests in flight.
+    pub async fn run(self) {
+        let driver = Arc::new(self);
+        let mut requests = JoinSet::new();
         loop {
-            let clients = self.influxdbs.now();
-            let needs = self.needs();
-            let databases = needs.keys().map(|(database, _)| &**database).collect();
-            let have_all_answered = self.influxdbs.survey(&databases).await;
-            if have_all_answered
-                && needs.iter().all(|(dbrp, names)| self.influxdbs.has_all(dbrp, names))
-            {
-                interval = MAX_SURVEY_INTERVAL;
+            let wanted = driver.ingest.wanted();
+            let (outputs, wait) = {
+                let mut sources = driver.ingest.sources.write();
+                let mut log = driver.ingest.write_log.write();
+                let now = clock::both();
+                sources.tick(now, wanted, &mut log);
+                let outputs: Vec<_> = std::iter::from_fn(|| sources.poll_output()).collect();
+                (outputs, sources.next_tick(now.into()))
+            };
+            for output in outputs {
+                requests.spawn(driver.clone().carry_out(output));
             }
-            let due = Instant::now() + interval;
-            interval = MAX_SURVEY_INTERVAL.min(2 * interval);
-            while Instant::now() < due {
-                let away = self.influxdbs.away().len();
-                sleep(CHECK_INTERVAL).await;
-                let is_back = self.influxdbs.away().len() < away;
-                if is_back || !Arc::ptr_eq(&clients, &self.influxdbs.now()) || needs != self.needs()
-                {
-                    interval = MIN_SURVEY_INTERVAL;
-                    break;
-                }
-            }
+            while requests.try_join_next().is_some() {}
+            sleep(wait).await;
         }
+    }
+
+    async fn carry_out(self: Arc<Self>, output: Output) {
+        let Ingest { sources, write_log, .. } = &*self.ingest;
+        match output {
+            Output::Ping(server) => {
+                let reply = match self.client(&server) {
+                    Some(client) => reply_of(&client.ping().await),
+                    None => sources::Reply::Answered,
+                };
+                sources.write().handle_ping(clock::both(), &server, reply);
+            }
+            Output::Survey { server, databases } => {
+                let result = self.survey(&server, &databases).await;
+                sources.write().handle_survey(clock::both(), &server, result);
+            }
+            Output::Probe(probe) => {
+                let findings = self.probe(&probe).await;
+                let mut sources = sources.write();
+                let mut log = write_log.write();
+                sources.handle_probe(clock::instant(), &probe.dbrp, findings, &mut log);
+            }
+            Output::Poll(mut poll) => {
+                let result = self.poll(&mut poll).await;
+                let dbrp = poll.dbrp.clone();
+                let outcome =
+                    poll.end(result, |name, tags| self.ingest.is_series_wanted(&dbrp, name, tags));
+                let mut sources = sources.write();
+                let mut log = write_log.write();
+                sources.handle_poll(clock::both(), outcome, &mut log);
+            }
+            Output::Notice(notice) => notice::log(notice),
+        }
+    }
+
+    /// Returns `None` if that InfluxDB has just been removed from the configuration.
+    fn client(&self, server: &str) -> Option<Arc<Client>> {
+        self.influxdbs.now().get(server).map(|(_, client)| client.clone())
+    }
+
+    async fn survey(&self, server: &str, wanted: &BTreeSet<Str>) -> Result<Catalog, SurveyError> {
+        let client = self.client(server).ok_or(SurveyError::Other)?;
+        let wanted = wanted.iter().map(|database| &**database).collect();
+        let mut inventory = Inventory::new();
+        match list(&client, &wanted, &mut inventory).await {
+            Ok(()) => {}
+            // Once it has listed databases, the user only lacks a privilege for one of them.
+            Err(error @ Error::Refused { status: 401 | 403, .. }) if inventory.is_empty() => {
+                return Err(SurveyError::Credentials(error.to_string()));
+            }
+            Err(_) => return Err(SurveyError::Other),
+        }
+        let catalog = inventory.into_iter().map(|(name, database)| {
+            (name, Contents { policies: database.policies, measurements: database.measurements })
+        });
+        Ok(catalog.collect())
+    }
+
+    /// Returns `None` if a query fails or takes too long.
+    async fn probe(&self, probe: &Probe) -> Option<Findings> {
+        let clients = probe.servers.iter().filter_map(|server| self.client(server));
+        let stores: Vec<_> =
+            clients.map(|client| NewestPoints { client, dbrp: probe.dbrp.clone() }).collect();
+        timeout(Probe::TIME_LIMIT, probe.run(&stores)).await.ok()?.ok()
+    }
+
+    /// Passes all new points to the tasks.
+    async fn poll(&self, poll: &mut Poll) -> Result<(), PollError> {
+        let Some(client) = self.client(&poll.server) else { return Ok(()) };
+        let database = PolledDatabase::open(client, poll, &self.ingest.poll_counts).await?;
+        while let Some(found) = poll.next_part(&database).await? {
+            let found = self.ingest.sources.write().handle_found(clock::now(), poll, found);
+            let Some(found) = found else { break };
+            self.ingest.take_polled(&poll.dbrp, Polled::Earlier, &found.earlier).await;
+            self.ingest.take_polled(&poll.dbrp, Polled::Current, &found.current).await;
+        }
+        Ok(())
     }
 }

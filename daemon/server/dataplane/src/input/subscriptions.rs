@@ -28,11 +28,12 @@ use influx::subscription_plan::{
 };
 use influx::{Client, Error, Refusal, Version};
 use member::{Member, Readiness};
-use model::{ClusterId, MemberId, Str};
+use model::{ClusterId, MemberId};
 use parking_lot::{Mutex, MutexGuard, RwLock};
 use platform::access::auth::subscription_tokens::Subscribers;
 use platform::config::{Config, InfluxDb, Mode, Protocol, address};
 use rpc::ClusterState;
+use sources::Selection;
 pub use syncs::{FirstPasses, SubscriptionSyncs};
 use tokio::sync::{mpsc, oneshot};
 use udp_sockets::Sockets;
@@ -62,9 +63,6 @@ pub struct SubscriptionHealth {
     pub failures: u64,
     /// Databases and retention policies whose points InfluxDB fails to send here.
     unheard: Vec<String>,
-    /// The subscriptions that this member should have, if their writes can be compared with those
-    /// of others.
-    compared: Option<DesiredSubscriptions>,
 }
 
 /// The identity that subscriptions are named after.
@@ -190,14 +188,8 @@ impl Subscriptions {
         self.requests.lock()
     }
 
-    fn add(
-        &self,
-        name: &str,
-        compared: Option<DesiredSubscriptions>,
-        ask: mpsc::Sender<SyncRequest>,
-    ) {
-        self.health_mut()
-            .insert(name.to_owned(), SubscriptionHealth { compared, ..<_>::default() });
+    fn add(&self, name: &str, ask: mpsc::Sender<SyncRequest>) {
+        self.health_mut().insert(name.to_owned(), SubscriptionHealth::default());
         self.requests().insert(name.to_owned(), ask);
     }
 
@@ -212,24 +204,6 @@ impl Subscriptions {
 
     fn identity(&self) -> SubscriberIdentity {
         *self.identity.read()
-    }
-
-    /// True if some InfluxDB should send this member the writes to a database and retention policy
-    /// over HTTP.
-    pub fn includes(&self, dbrp: &(Str, Str)) -> bool {
-        !self.sources(dbrp).is_empty()
-    }
-
-    /// The names of the InfluxDBs that should send this member the writes to a database and
-    /// retention policy over HTTP.
-    pub(crate) fn sources(&self, (database, policy): &(Str, Str)) -> Vec<String> {
-        let source = Source { database: database.to_string(), policy: policy.to_string() };
-        let sends =
-            |desired: &DesiredSubscriptions| !policy.is_empty() && desired.includes(&source);
-        let health = self.health_mut();
-        let sending =
-            health.iter().filter(|(_, health)| health.compared.as_ref().is_some_and(sends));
-        sending.map(|(name, _)| name.clone()).collect()
     }
 
     /// The state of each InfluxDB, by name.
@@ -311,7 +285,7 @@ impl SubscriptionSync {
             let mut wait = self.config.subscriptions_sync_interval;
             if let Ok(sources) = result {
                 backoff = MIN_BACKOFF;
-                influxdbs.note_subscribed(&self.config.name, sources);
+                self.publish(&influxdbs, all.identity(), sources);
                 self.check_transfers(&all).await;
             } else {
                 wait = wait.min(backoff);
@@ -341,13 +315,32 @@ impl SubscriptionSync {
         if let Some(health) = all.health_mut().get_mut(&self.config.name) {
             health.unheard = unheard;
             health.is_query_only = !self.subscribes;
-            health.compared = self.compared(all.identity());
         }
     }
 
-    /// See [`SubscriptionHealth::compared`].
-    fn compared(&self, identity: SubscriberIdentity) -> Option<DesiredSubscriptions> {
-        (self.subscribes && !self.is_udp()).then(|| self.desired(identity))
+    /// Tells the member which subscriptions it has, after a pass that succeeded.
+    fn publish(
+        &self,
+        influxdbs: &InfluxDbs,
+        identity: SubscriberIdentity,
+        linked: BTreeSet<Source>,
+    ) {
+        let dbrps = linked.into_iter().map(|source| (source.database.into(), source.policy.into()));
+        let mut sources = influxdbs.sources.write();
+        sources.set_subscribed(&self.config.name, dbrps.collect());
+        sources.set_selection(&self.config.name, self.selection(identity));
+    }
+
+    /// The subscriptions that this member should have, if their writes can be compared with those
+    /// of others.
+    fn selection(&self, identity: SubscriberIdentity) -> Option<Selection> {
+        if !self.subscribes || self.is_udp() {
+            return None;
+        }
+        let desired = self.desired(identity);
+        Some(Box::new(move |(database, policy)| {
+            desired.includes(&Source { database: database.to_string(), policy: policy.to_string() })
+        }))
     }
 
     async fn leave(mut self, identity: SubscriberIdentity) {

@@ -233,8 +233,10 @@ impl Runner {
     ) -> Option<State> {
         let id = &spec.settings.task_id;
         let from = source.member;
-        let subscribes = |dbrp: &Dbrp| self.context.subscriptions.includes(dbrp);
+        let sources = self.ingest.sources.read();
+        let subscribes = |dbrp: &Dbrp| sources.selects(dbrp);
         self.ingest.write_log.write().merge(clock::instant(), from, &copy.page, subscribes);
+        drop(sources);
         let stored = is_starting.then(|| self.snapshots.read(id, spec.key)).flatten();
         let task = spec.start().ok()?;
         let stored = stored.map(|snapshot| snapshot.times.taken);

@@ -23,7 +23,6 @@ use crate::influxdb::InfluxDbs;
 use crate::influxdb::cluster_writer::{ClusterWriter, is_writer_of};
 use crate::influxdb::query::query;
 use crate::input::ingest::Ingest;
-use crate::input::ingest::polls::Polls;
 use crate::input::loopback::LoopbackPoints;
 use crate::input::loopback::quota::LoopbackQuota;
 use crate::input::write_log::SharedLog;
@@ -47,7 +46,6 @@ pub struct TaskHost {
     loopback: mpsc::UnboundedSender<(LoopbackPoints, usize)>,
     loopback_quota: Arc<LoopbackQuota>,
     write_log: Arc<SharedLog>,
-    polls: Arc<Polls>,
     /// Reports tasks that have panicked. The number of tasks bounds this channel.
     crashed: mpsc::UnboundedSender<CrashedTask>,
 }
@@ -67,7 +65,6 @@ impl TaskHost {
         let (loopback, coming) = mpsc::unbounded_channel();
         let loopback_quota = Arc::clone(&ingest.loopback_quota);
         let write_log = Arc::clone(&ingest.write_log);
-        let polls = Arc::clone(&ingest.polls);
         // Ingest holds the workers, which hold this host, so a strong reference would form a cycle.
         let ingest = Arc::downgrade(ingest);
         runtime.spawn(take_back(coming, ingest));
@@ -81,7 +78,6 @@ impl TaskHost {
             loopback,
             loopback_quota,
             write_log,
-            polls,
             crashed,
         }
     }
@@ -206,21 +202,13 @@ impl World for TaskHost {
     }
 
     fn outage(&self, input: &TaskInput, since: Time) -> Option<Outage> {
-        let dbrps = match input {
-            TaskInput::Queries(names) => return self.influxdbs.outage_of(names, since),
-            TaskInput::Writes(dbrps) => dbrps,
-        };
-        let senders: Vec<_> =
-            dbrps.iter().flat_map(|dbrp| self.influxdbs.senders_of(dbrp)).collect();
-        // Polls fail for longer than InfluxDB is down, and also for other reasons.
-        let poll_outage = dbrps.iter().find_map(|dbrp| self.polls.outage(dbrp, since));
-        poll_outage.or_else(|| self.influxdbs.outage_of(&senders, since))
+        self.influxdbs.sources.read().outage(clock::now(), input, since)
     }
 
     fn claim_outage_report(&self, audience: &Str, id: &Str) -> bool {
         let has_handler = |member: &Member| member.handlers_of(PROBLEMS_TOPIC).next().is_some();
         let is_reported_as_problem = self.member.look_blocking(has_handler).unwrap_or(false);
-        !is_reported_as_problem && self.influxdbs.claim_report(audience, id)
+        !is_reported_as_problem && self.influxdbs.sources.write().claim_report(audience, id)
     }
 
     fn has_write_since(&self, dbrps: &[(Str, Str)], since: Time) -> bool {

@@ -164,7 +164,7 @@ async fn tasks(out: &mut Families, app: &App) {
 
 fn influxdb(out: &mut Families, app: &App) {
     let health = app.subscriptions.health();
-    let refusals = app.influxdbs.refusals();
+    let refusals = app.ingest.sources.read().rejections();
     let up = health.iter().map(|(name, health)| {
         let is_synced = health.trouble.is_none() && health.passes > 0;
         (name, u8::from(is_synced && !refusals.contains_key(name.as_str())))
@@ -177,9 +177,9 @@ fn influxdb(out: &mut Families, app: &App) {
     out.counter("kapacitor_subscription_passes_failed_total", "Failed subscription syncs.")
         .by("influxdb", health.iter().map(|(name, health)| (name, health.failures)));
 
-    let polls = &app.ingest.polls;
+    let polls = &app.ingest.poll_counts;
     out.gauge("kapacitor_polled_databases", "Databases and retention policies that are polled.")
-        .value(polls.count());
+        .value(app.ingest.sources.read().polled_count());
     out.counter("kapacitor_poll_queries_total", "Queries that polls have sent to InfluxDB.")
         .value(polls.queries.load(Relaxed));
     out.counter("kapacitor_poll_points_read_total", "Points that polls have read, new or not.")

@@ -84,7 +84,7 @@ async fn write_to_all(app: &App, write: Write) -> ApiResult<Written> {
     let others =
         app.forwarder.others(&app.config).await?.ok_or_else(|| ApiError::unavailable(REMOVED))?;
     let check_contact = || {
-        if app.reader.sources.refuses_writes(&write.database, &write.retention_policy) {
+        if app.ingest.refuses_writes(&write.database, &write.retention_policy) {
             return Err(ApiError::unavailable(CUT_OFF));
         }
         Ok(())

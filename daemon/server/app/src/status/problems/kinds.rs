@@ -4,7 +4,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use dataplane::input::ingest::polls::PollError;
 use gossip::Status;
 use member::{Readiness, SharedId};
 use model::{Str, Time};
@@ -14,6 +13,7 @@ use rpc::SpecKey;
 use rules::deploy::load_directory::LoadError;
 use rules::inspect::findings::{Finding, FindingKind};
 use rules::tasks::restart_crashed::TaskCrashes;
+use sources::{Arrival, PollError};
 
 use super::REMEMBERED;
 use super::clocks::Skew;
@@ -263,12 +263,13 @@ fn disk(seen: &Observation<'_>) -> Vec<Symptom> {
 fn influxdbs(seen: &Observation<'_>) -> Vec<Symptom> {
     let remedy = "check that it is running, and the urls, login and privileges in [[influxdb]]";
     let health = seen.app.subscriptions.health().into_iter();
-    let refusing = health.filter_map(|(name, health)| Some((name, health.trouble?)));
-    let all = seen.app.influxdbs.away().into_iter().chain(refusing);
+    let refusing = health.filter_map(|(name, health)| Some((name.into(), health.trouble?.into())));
+    let sources = seen.app.ingest.sources.read();
+    let all = sources.unreachable().into_iter().chain(refusing);
     let failing = all.map(|(name, why)| {
         symptom(format!("InfluxDB {name}"), format!("InfluxDB {name:?}: {why}"), remedy)
     });
-    let logins = seen.app.influxdbs.refusals().into_iter().map(|(name, why)| {
+    let logins = sources.rejections().into_iter().map(|(name, why)| {
         let text = format!("InfluxDB {name:?} refuses the login: {why}");
         let remedy = "correct the token, or the username and password, in [[influxdb]]";
         symptom(format!("InfluxDB {name}"), text, remedy)
@@ -277,14 +278,11 @@ fn influxdbs(seen: &Observation<'_>) -> Vec<Symptom> {
 }
 
 fn failing_polls(seen: &Observation<'_>) -> Vec<Symptom> {
-    let influxdbs = &seen.app.influxdbs;
-    let refusals = influxdbs.refusals();
-    let away = influxdbs.away();
-    let is_reported = |name: &String| {
-        refusals.contains_key(name.as_str()) || away.iter().any(|(away, _)| away == name)
-    };
-    let mut troubles = seen.app.ingest.polls.troubles();
-    troubles.retain(|dbrp, _| !seen.app.reader.sources.names(dbrp).iter().any(is_reported));
+    let sources = seen.app.ingest.sources.read();
+    let mut reported: Vec<_> = sources.rejections().into_keys().collect();
+    reported.extend(sources.unreachable().into_iter().map(|(name, _)| name));
+    let mut troubles = sources.poll_errors();
+    troubles.retain(|dbrp, _| !sources.servers_of(dbrp).iter().any(|name| reported.contains(name)));
 
     let found = troubles.into_iter().map(|((database, policy), error)| {
         let (what, remedy) = match error {
@@ -304,12 +302,13 @@ fn unconnected_databases(seen: &Observation<'_>) -> Vec<Symptom> {
         return Vec::new();
     }
     let remedy = "remove catch-up = \"0s\" from [task], so that members can poll it; or let Telegraf push its points";
-    let sources = &seen.app.reader.sources;
     let mut dbrps = seen.app.ingest.wanted_dbrps();
+    let sources = seen.app.ingest.sources.read();
+    let now = platform::system::clock::instant();
     dbrps.retain(|dbrp| {
         seen.audit.newly_read.contains(dbrp)
-            && sources.needs_polling(dbrp)
-            && sources.arrival(dbrp) == client::task::Arrival::None
+            && sources.needs_polling(now, dbrp)
+            && sources.arrival(now, dbrp) == Arrival::None
     });
     let found = dbrps.iter().map(|(database, policy)| {
         let text = format!("tasks read {database}.{policy}, but it has no subscription, and no point of it has come");

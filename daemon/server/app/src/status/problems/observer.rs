@@ -391,7 +391,8 @@ impl Observer {
             let is_certain = failure.messages >= CERTAIN_FAILURES
                 || now.since(failure.at).to_std() >= AUDIT_INTERVAL;
             let is_query = failure.node.starts_with("query");
-            is_certain && !(is_query && tasks.influxdbs().outage(failure.at).is_some())
+            is_certain
+                && !(is_query && tasks.influxdbs().sources.read().was_unreachable_after(failure.at))
         };
 
         let mut facts = TaskFacts::default();

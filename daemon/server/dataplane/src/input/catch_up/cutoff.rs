@@ -9,8 +9,8 @@ use std::ops::Range;
 
 use engine::SeriesKey;
 use influx::Client;
-use influx::stored_points::{Extent, IntegerFields, Measurements};
-use model::{Point, Time};
+use influx::stored_points::{IntegerFields, Measurements};
+use model::{Extent, Point, Time};
 use rustc_hash::FxHashMap;
 
 /// Where each series of some measurements ended when a read began.

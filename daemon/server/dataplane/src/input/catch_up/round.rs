@@ -9,8 +9,8 @@ use std::sync::Arc;
 use engine::{Index, TaskKey};
 use futures::future::join_all;
 use influx::Client;
-use influx::stored_points::{Extent, IntegerFields, Measurements, QUICK_LIMIT};
-use model::{Duration, Point, Time};
+use influx::stored_points::{IntegerFields, Measurements, QUICK_LIMIT};
+use model::{Duration, Extent, Point, Str, Time};
 use platform::system::clock;
 use replica::{Dbrp, Slice};
 use tokio::task::block_in_place;
@@ -35,7 +35,7 @@ const BOOT_TIME: std::time::Duration = std::time::Duration::from_secs(10);
 const RETRY_DELAY: std::time::Duration = std::time::Duration::from_millis(250);
 
 /// The InfluxDBs that have not responded, with the error. Each is waited for only once.
-pub(super) type Hanging = BTreeMap<Vec<String>, String>;
+pub(super) type Hanging = BTreeMap<Vec<Str>, String>;
 
 pub(super) struct Round<'a> {
     reader: &'a Reader,
@@ -124,7 +124,7 @@ impl<'a> Round<'a> {
     async fn read(&mut self, times: &Range<Time>, limit: usize) -> Found {
         let mut found = Found::new();
         for dbrp in self.index.pairs().cloned().collect::<BTreeSet<_>>() {
-            let sources = self.reader.sources.names(&dbrp);
+            let sources = self.reader.servers_of(&dbrp);
             let began = Instant::now();
             let points = match self.hanging.get(&sources) {
                 Some(why) => Err(why.clone()),

@@ -136,7 +136,7 @@ impl SubscriptionSyncs {
     pub async fn follow(&self, change: Change) -> FirstPasses {
         self.influxdbs.set(change.clients);
         for name in &change.unsubscribed {
-            self.influxdbs.note_subscribed(name, BTreeSet::new());
+            self.influxdbs.sources.write().set_subscribed(name, BTreeSet::new());
         }
         for name in &change.end {
             self.end(name, change.begin.iter().find(|next| next.config.name == *name)).await;
@@ -157,8 +157,9 @@ impl SubscriptionSyncs {
             if let Some(leaving) = tasks.leaving.remove(&config.name) {
                 leaving.abort();
             }
-            let compared = sync.compared(self.subscriptions.identity());
-            self.subscriptions.add(&config.name, compared, ask);
+            let selection = sync.selection(self.subscriptions.identity());
+            self.influxdbs.sources.write().set_selection(&config.name, selection);
+            self.subscriptions.add(&config.name, ask);
             let task = tokio::spawn(sync.run(
                 self.subscriptions.clone(),
                 self.influxdbs.clone(),

@@ -13,7 +13,7 @@ async fn requests_for_a_pass_beyond_the_limit_wait_and_are_answered() {
         joining: false,
     };
     let all = Arc::new(Subscriptions::new(names));
-    all.add("one", None, ask);
+    all.add("one", ask);
     let mut callers = tokio::task::JoinSet::new();
     for _ in 0..MAX_REQUESTS + 4 {
         let all = all.clone();

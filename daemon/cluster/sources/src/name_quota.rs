@@ -8,11 +8,11 @@ const ENTRY_BYTES: usize = 128;
 
 /// The bytes that the entries of a table take. They are never removed.
 #[derive(Default)]
-pub(super) struct NameQuota(usize);
+pub(crate) struct NameQuota(usize);
 
 impl NameQuota {
     /// Charges a new entry with these names. Returns false if it does not fit.
-    pub(super) fn admit(&mut self, names: [&str; 3]) -> bool {
+    pub(crate) fn admit(&mut self, names: [&str; 3]) -> bool {
         let bytes = ENTRY_BYTES + names.iter().map(|name| name.len()).sum::<usize>();
         // Long names must leave room for ordinary ones.
         let fits = bytes <= (MAX_BYTES - self.0) / 64;

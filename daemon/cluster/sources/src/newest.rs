@@ -6,11 +6,10 @@ use std::collections::BTreeSet;
 use engine::{READ_OVERLAP, USUAL_AGE};
 use model::line_protocol::Measurement;
 use model::{Duration, Str, Time};
-use parking_lot::Mutex;
 use replica::Dbrp;
 use rustc_hash::FxHashMap;
 
-use super::name_quota::NameQuota;
+use crate::name_quota::NameQuota;
 
 /// Maximum number of times in the future that are remembered for a measurement.
 const MAX_AHEAD: usize = 4096;
@@ -21,11 +20,9 @@ const MAX_ALL_AHEAD: usize = 32 * MAX_AHEAD;
 /// Late points must have kept arriving for this long, so that one import is no lag.
 const MIN_LATE_RUN: Duration = Duration::from_secs(10);
 
+/// The newest point of each measurement.
 #[derive(Default)]
-pub(crate) struct NewestPoints(Mutex<Table>);
-
-#[derive(Default)]
-struct Table {
+pub struct NewestPoints {
     by_name: FxHashMap<Dbrp, FxHashMap<Str, Newest>>,
     quota: NameQuota,
     /// The number of times in all [`Newest::ahead`].
@@ -72,7 +69,7 @@ impl Newest {
         if lags { self.time.map(|time| now.since(time)) } else { None }
     }
 
-    /// `all_ahead` is [`Table::ahead`].
+    /// `all_ahead` is [`NewestPoints::ahead`].
     fn advance(&mut self, time: Option<Time>, ahead: &[Time], all_ahead: &mut usize) {
         self.time = self.time.max(time);
         *all_ahead -= self.ahead.len();
@@ -90,38 +87,35 @@ impl Newest {
 
 impl NewestPoints {
     /// Notes the measurements of a write.
-    pub(super) fn note(&self, dbrp: &Dbrp, measurements: &[Measurement], now: Time) {
-        let table = &mut *self.0.lock();
+    pub(crate) fn note(&mut self, dbrp: &Dbrp, measurements: &[Measurement], now: Time) {
         let (database, policy) = dbrp;
-        let mut by_measurement = table.by_name.get_mut(dbrp);
+        let mut by_measurement = self.by_name.get_mut(dbrp);
         for Measurement { name, newest, ahead, .. } in measurements {
             let is_known = by_measurement.as_ref().is_some_and(|known| known.contains_key(name));
-            if !is_known && table.quota.admit([database, policy, name]) {
-                let known = table.by_name.entry(dbrp.clone()).or_default();
+            if !is_known && self.quota.admit([database, policy, name]) {
+                let known = self.by_name.entry(dbrp.clone()).or_default();
                 known.insert(name.clone(), Newest::default());
                 by_measurement = Some(known);
             }
             if let Some(known) = by_measurement.as_mut().and_then(|known| known.get_mut(name)) {
                 known.note_age(*newest, now);
-                known.advance(*newest, ahead, &mut table.ahead);
+                known.advance(*newest, ahead, &mut self.ahead);
                 known.has_come = true;
             }
         }
     }
 
     /// Notes the newest point of a measurement that a poll has found.
-    pub(super) fn note_polled(&self, dbrp: &Dbrp, measurement: &Str, time: Time, now: Time) {
-        let table = &mut *self.0.lock();
-        let by_measurement = table.by_name.entry(dbrp.clone()).or_default();
+    pub(crate) fn note_polled(&mut self, dbrp: &Dbrp, measurement: &Str, time: Time, now: Time) {
+        let by_measurement = self.by_name.entry(dbrp.clone()).or_default();
         let known = by_measurement.entry(measurement.clone()).or_default();
         known.note_age(Some(time), now);
-        known.advance(Some(time), &[], &mut table.ahead);
+        known.advance(Some(time), &[], &mut self.ahead);
     }
 
     /// The measurements that writes have brought, sorted.
-    pub(crate) fn measurements(&self, dbrp: &Dbrp) -> Vec<Str> {
-        let table = self.0.lock();
-        let all = table.by_name.get(dbrp).into_iter().flatten();
+    pub fn measurements(&self, dbrp: &Dbrp) -> Vec<Str> {
+        let all = self.by_name.get(dbrp).into_iter().flatten();
         let mut names: Vec<_> =
             all.filter(|(_, known)| known.has_come).map(|(name, _)| name.clone()).collect();
         names.sort();
@@ -129,27 +123,28 @@ impl NewestPoints {
     }
 
     /// The lag of a measurement, or the longest of all. Zero if there is none.
-    pub(crate) fn lag(&self, dbrp: &Dbrp, measurement: Option<&Str>, now: Time) -> Duration {
+    pub fn lag(&self, dbrp: &Dbrp, measurement: Option<&Str>, now: Time) -> Duration {
         self.find(dbrp, measurement, |known| known.lag(now)).unwrap_or_default()
     }
 
     /// Notes that the points up to this time are accounted for. A task reads this measurement, so
     /// there is always room for it.
-    pub(crate) fn advance(&self, dbrp: &Dbrp, measurement: Option<&Str>, time: Time) {
-        let table = &mut *self.0.lock();
-        let by_measurement = table.by_name.entry(dbrp.clone()).or_default();
+    pub(crate) fn advance(&mut self, dbrp: &Dbrp, measurement: Option<&Str>, time: Time) {
+        let by_measurement = self.by_name.entry(dbrp.clone()).or_default();
         let known = by_measurement.entry(measurement.cloned().unwrap_or_default()).or_default();
-        known.advance(Some(time), &[], &mut table.ahead);
+        known.advance(Some(time), &[], &mut self.ahead);
     }
 
     /// The newest time of a measurement, or of all.
-    pub(crate) fn get(&self, dbrp: &Dbrp, measurement: Option<&Str>) -> Option<Time> {
+    pub fn get(&self, dbrp: &Dbrp, measurement: Option<&Str>) -> Option<Time> {
         self.find(dbrp, measurement, |known| known.time)
     }
 
-    /// True if a point with this time came when that was still in the future.
-    pub(crate) fn came_early(&self, dbrp: &Dbrp, measurement: Option<&Str>, time: Time) -> bool {
-        self.find(dbrp, measurement, |known| known.ahead.get(&time).copied()).is_some()
+    /// The times of the points that were still in the future when they arrived.
+    pub(crate) fn early(&self, dbrp: &Dbrp, measurement: Option<&Str>) -> BTreeSet<Time> {
+        let all = self.by_name.get(dbrp).into_iter().flatten();
+        let selected = all.filter(|(name, _)| measurement.is_none_or(|wanted| wanted == *name));
+        selected.flat_map(|(_, known)| known.ahead.iter().copied()).collect()
     }
 
     fn find<T: Ord>(
@@ -158,8 +153,7 @@ impl NewestPoints {
         measurement: Option<&Str>,
         read: impl Fn(&Newest) -> Option<T>,
     ) -> Option<T> {
-        let all = self.0.lock();
-        let known = all.by_name.get(dbrp)?;
+        let known = self.by_name.get(dbrp)?;
         match measurement {
             Some(name) => read(known.get(name)?),
             None => known.values().filter_map(read).max(),

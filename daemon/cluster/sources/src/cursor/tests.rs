@@ -2,17 +2,15 @@
 //! get each point once, in order, and soon.
 
 use std::ops::Range;
+use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
-use engine::SeriesKey;
 use futures::FutureExt as _;
 use model::{Hashes, Value};
-use parking_lot::Mutex;
 
 use super::*;
-use crate::input::ingest::polls::Push;
 
-const LIMITS: Limits = Limits {
+const LIMITS: PollLimits = PollLimits {
     overlap: Duration::from_secs(30),
     catch_up: Duration::from_secs(3600),
     points: 100_000,
@@ -73,7 +71,13 @@ impl Store for Stored {
         found.truncate(limit + 1);
 
         for point in &mut found {
-            if self.torn.lock().take_if(|time| *time == point.time).is_some() {
+            if self
+                .torn
+                .lock()
+                .expect("no test panics with the lock")
+                .take_if(|time| *time == point.time)
+                .is_some()
+            {
                 Arc::make_mut(point).fields = point.fields.iter().take(1).cloned().collect();
             }
         }
@@ -92,7 +96,7 @@ struct Lab {
 
 impl Lab {
     /// Polling begins at second 0. The `steady` hosts flush every 10 s, each at its own moment.
-    fn new(steady: i64, limits: Limits) -> Self {
+    fn new(steady: i64, limits: PollLimits) -> Self {
         let cursor = Cursor::new(at(0), limits);
         let mut lab = Self { store: Stored::default(), cursor, taken: BTreeMap::new() };
         for n in 0..steady {
@@ -236,7 +240,7 @@ fn the_first_poll_has_the_past_only_for_tasks_that_know_its_series() {
 
 #[test]
 fn the_points_of_an_outage_are_read_in_parts_that_fit() {
-    let mut lab = Lab::new(20, Limits { points: 300, ..LIMITS });
+    let mut lab = Lab::new(20, PollLimits { points: 300, ..LIMITS });
     for n in 0..20 {
         let back = 1505 + 2 * n;
         lab.add(&format!("h{n}"), 0..2400, |time| {
@@ -250,7 +254,7 @@ fn the_points_of_an_outage_are_read_in_parts_that_fit() {
 
 #[test]
 fn a_fleet_that_does_not_fit_is_an_error() {
-    let mut lab = Lab::new(100, Limits { points: 150, ..LIMITS });
+    let mut lab = Lab::new(100, PollLimits { points: 150, ..LIMITS });
     let error = (0..100).step_by(10).find_map(|second| lab.poll(second).err());
     assert_eq!(error, Some(PollError::TooLarge));
 }
@@ -258,7 +262,7 @@ fn a_fleet_that_does_not_fit_is_an_error() {
 #[test]
 fn a_point_that_is_being_written_is_read_again() {
     let mut lab = Lab::new(2, LIMITS);
-    *lab.store.torn.lock() = Some(at(100));
+    *lab.store.torn.lock().expect("no test panics with the lock") = Some(at(100));
     lab.run(0..2500);
     assert!(lab.longest_delay("a torn point") <= 10);
 }

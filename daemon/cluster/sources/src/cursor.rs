@@ -1,4 +1,4 @@
-//! Decides what a poll reads, and which of those points tasks get. It uses no clock or socket.
+//! Decides what a poll reads, and which of those points tasks get.
 //!
 //! A poll returns the new points, and those of the previous poll once more: a task may since have
 //! copied the state of a member that was one poll behind. If that is more than fits into the
@@ -11,30 +11,70 @@ mod tests;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use influx::stored_points::Extent;
-use model::{Duration, Point, Str, Tags, Time};
+use engine::{READ_OVERLAP, SeriesKey, USUAL_AGE};
+use model::{Duration, Extent, Point, Str, Tags, Time};
+use rustc_hash::FxHashMap;
 
 use self::measurement::Measurement;
-use crate::input::ingest::polls::{PollError, Pushes};
 
 /// The time between two polls.
-pub(super) const INTERVAL: Duration = Duration::from_secs(10);
+pub const POLL_INTERVAL: Duration = Duration::from_secs(10);
 
 /// A part of a poll covers at least this time.
 const MIN_PART: Duration = Duration::from_secs(2);
 
+/// A poll may hold one point for this many bytes of the memory for tasks, but at most
+/// [`MAX_POINTS`]. A point takes about 600 bytes.
+const BYTES_PER_POINT: usize = 1_500;
+const MAX_POINTS: usize = 1_000_000;
+
+/// How far back a poll reads, and how much.
 #[derive(Clone, Copy)]
-pub(super) struct Limits {
+pub struct PollLimits {
     /// How far a poll goes back from the newest point of a measurement.
-    pub(super) overlap: Duration,
+    overlap: Duration,
     /// Older points are not read.
-    pub(super) catch_up: Duration,
+    catch_up: Duration,
     /// The number of points that may be in memory at once, and of series in one measurement.
-    pub(super) points: usize,
+    points: usize,
+}
+
+impl PollLimits {
+    /// Takes `[task] lateness`, `[task] catch-up`, and the bytes of memory for the state of tasks.
+    pub fn new(lateness: Duration, catch_up: Duration, memory: usize) -> Self {
+        Self {
+            overlap: lateness.max(USUAL_AGE),
+            catch_up: catch_up.max(READ_OVERLAP),
+            points: MAX_POINTS.min(memory / BYTES_PER_POINT),
+        }
+    }
+}
+
+/// The reason why the points of a polled database do not reach tasks in time.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum PollError {
+    #[error("{0}")]
+    Query(String),
+    #[error("a poll has more points or series than fit into the memory")]
+    TooLarge,
+    #[error("polls take over 10s, and deadman alerts are on hold while they take over 30s")]
+    TooSlow,
+}
+
+pub(crate) type Pushes = FxHashMap<SeriesKey, Push>;
+
+/// The pushed points of one series.
+#[derive(Clone, Copy)]
+pub(crate) struct Push {
+    pub(crate) newest: Time,
+    /// When the last one arrived.
+    pub(crate) arrived: Time,
+    /// True if one of them was older than an earlier one.
+    pub(crate) is_unordered: bool,
 }
 
 /// The stored points of a database.
-pub(super) trait Store {
+pub trait Store {
     /// Reads one measurement, or all. The points of each series are in order of time. The result
     /// may be incomplete if it has more than `limit`.
     fn read(
@@ -47,13 +87,13 @@ pub(super) trait Store {
 
 /// The points of a poll, or of a part of it. Both lists are in order of time.
 #[derive(Default)]
-pub(super) struct Found {
+pub struct Found {
     /// See [`replica::Polled::Earlier`].
-    pub(super) earlier: Vec<Arc<Point>>,
-    pub(super) current: Vec<Arc<Point>>,
+    pub earlier: Vec<Arc<Point>>,
+    pub current: Vec<Arc<Point>>,
     /// For each measurement, the number of points that are found for the first time, and the time
     /// of the newest.
-    pub(super) new: BTreeMap<Str, (usize, Time)>,
+    pub(crate) new: BTreeMap<Str, (usize, Time)>,
 }
 
 /// The reason why a part of a poll was not read.
@@ -66,8 +106,8 @@ enum Interruption {
 }
 
 /// How far each series of a database has been read.
-pub(super) struct Cursor {
-    limits: Limits,
+pub(crate) struct Cursor {
+    limits: PollLimits,
     /// `None` stands for all measurements.
     measurements: BTreeMap<Option<Str>, Measurement>,
     /// Tasks have the points that were stored before this time.
@@ -80,14 +120,14 @@ pub(super) struct Cursor {
 
 impl Cursor {
     /// The first poll returns the points that were stored from about `since` on.
-    pub(super) fn new(since: Time, limits: Limits) -> Self {
+    pub(crate) fn new(since: Time, limits: PollLimits) -> Self {
         let measurements = BTreeMap::new();
         Self { limits, measurements, complete_until: since, now: since, last_part: None }
     }
 
     /// Prepares a poll of the `wanted` measurements. Then call [`Cursor::next_part`] until it
     /// returns `None`. After an error, the next poll makes up for this one.
-    pub(super) async fn begin_poll(
+    pub(crate) async fn begin_poll(
         &mut self,
         store: &impl Store,
         wanted: BTreeSet<Option<Str>>,
@@ -109,7 +149,7 @@ impl Cursor {
     }
 
     /// Reads as much of the poll as fits into the memory, which is usually all of it.
-    pub(super) async fn next_part(
+    pub(crate) async fn next_part(
         &mut self,
         store: &impl Store,
     ) -> Result<Option<Found>, PollError> {
@@ -170,14 +210,14 @@ impl Cursor {
         Ok(all)
     }
 
-    pub(super) fn note_pushes(&mut self, pushes: &Pushes) {
+    pub(crate) fn note_pushes(&mut self, pushes: &Pushes) {
         for measurement in self.measurements.values_mut() {
             measurement.note_pushes(pushes);
         }
     }
 
     /// The latest time at which a point is due of a series that tasks want and no writer pushes.
-    pub(super) fn unpushed_due(&self, is_wanted: impl Fn(&Str, &Tags) -> bool) -> Option<Time> {
+    pub(crate) fn unpushed_due(&self, is_wanted: impl Fn(&Str, &Tags) -> bool) -> Option<Time> {
         self.measurements.values().filter_map(|known| known.unpushed_due(&is_wanted)).max()
     }
 }

@@ -11,16 +11,14 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use engine::{READ_OVERLAP, SeriesKey, USUAL_AGE};
-use influx::stored_points::Extent;
-use model::{Duration, Point, Str, Tags, Time};
+use model::{Duration, Extent, Point, Str, Tags, Time};
 use rustc_hash::{FxHashMap, FxHashSet};
 
-use super::{Found, INTERVAL, Interruption, Limits, Store};
-use crate::input::ingest::polls::{PollError, Pushes};
+use super::{Found, Interruption, POLL_INTERVAL, PollError, PollLimits, Pushes, Store};
 
 const SWEEP_INTERVAL: Duration = Duration::from_secs(60);
 /// A sweep goes back this far from the window, because InfluxDB 3 scans all points in between. Once
-/// in this time, it goes back by all of [`Limits::catch_up`].
+/// in this time, it goes back by all of [`PollLimits::catch_up`].
 const SWEEP_DEPTH: Duration = Duration::from_secs(900);
 /// An overdue series is read at each poll for this long after it had new points. That includes a
 /// writer that flushes once a minute.
@@ -35,7 +33,7 @@ const MAX_PUSH_LAG: Duration = Duration::from_secs(60);
 
 pub(super) struct Measurement {
     name: Option<Str>,
-    limits: Limits,
+    limits: PollLimits,
     series: FxHashMap<SeriesKey, Series>,
     last_sweep: Time,
 }
@@ -96,7 +94,7 @@ impl Measurement {
         store: &impl Store,
         name: Option<Str>,
         times: Range<Time>,
-        limits: Limits,
+        limits: PollLimits,
     ) -> Result<Self, PollError> {
         let Range { start: since, end: now } = times;
         let mut this = Self { name, limits, series: FxHashMap::default(), last_sweep: now };
@@ -204,7 +202,7 @@ impl Measurement {
                 Entry::Occupied(known) => known.into_mut(),
                 Entry::Vacant(new) => {
                     // A write whose points are late may begin before the window.
-                    let is_late = point.time < now.minus(INTERVAL).minus(INTERVAL);
+                    let is_late = point.time < now.minus(POLL_INTERVAL).minus(POLL_INTERVAL);
                     new.insert(Series::new(point, if is_late { oldest } else { start }, now))
                 }
             };

@@ -6,13 +6,13 @@ use model::Str;
 use replica::{Dbrp, Instant};
 use rustc_hash::FxHashMap;
 
-use super::name_quota::NameQuota;
+use crate::name_quota::NameQuota;
 
 /// Numbers of points by database, retention policy and measurement.
-pub(super) type PointCounts = BTreeMap<(Str, Str, Str), u64>;
+pub type PointCounts = BTreeMap<(Str, Str, Str), u64>;
 
 #[derive(Default)]
-pub(super) struct Received {
+pub(crate) struct Received {
     counts: FxHashMap<Dbrp, FxHashMap<Str, Count>>,
     quota: NameQuota,
 }
@@ -33,7 +33,7 @@ impl Count {
 impl Received {
     /// Adds the points of a write. Names that do not fit into the quota count as empty, except for
     /// those of a database that `is_wanted` by a task. `pushed` is `None` for polled points.
-    pub(super) fn add<'a>(
+    pub(crate) fn add<'a>(
         &mut self,
         dbrp: &Dbrp,
         is_wanted: bool,
@@ -61,16 +61,16 @@ impl Received {
     }
 
     /// When one of the selected measurements was last pushed.
-    pub(super) fn last_push(&self, dbrp: &Dbrp, selects: impl Fn(&Str) -> bool) -> Option<Instant> {
+    pub(crate) fn last_push(&self, dbrp: &Dbrp, selects: impl Fn(&Str) -> bool) -> Option<Instant> {
         let selected = self.counts.get(dbrp)?.iter().filter(|(name, _)| selects(name));
         selected.filter_map(|(_, count)| count.last_push).max()
     }
 
-    pub(super) fn has(&self, dbrp: &Dbrp, measurement: &Str) -> bool {
+    pub(crate) fn has(&self, dbrp: &Dbrp, measurement: &Str) -> bool {
         self.counts.get(dbrp).is_some_and(|counts| counts.contains_key(measurement))
     }
 
-    pub(super) fn all(&self) -> PointCounts {
+    pub(crate) fn all(&self) -> PointCounts {
         let counts = self.counts.iter().flat_map(|((database, policy), counts)| {
             counts.iter().map(|(name, count)| {
                 ((database.clone(), policy.clone(), name.clone()), count.points)

@@ -1,0 +1,205 @@
+//! The state machine, and its inputs and outputs. Each submodule answers one question.
+
+mod arrival;
+mod outages;
+mod polls;
+mod probes;
+mod surveys;
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::sync::Arc;
+use std::time::Duration;
+
+use member::{Instant, Now};
+use model::line_protocol::Measurement;
+use model::{Point, Str, Time};
+use replica::{COMPARE_INTERVAL, Dbrp, WriteLog};
+use rpc::WriteKind;
+
+pub use self::arrival::Arrival;
+use self::polls::Polling;
+use self::probes::Probing;
+use self::surveys::Survey;
+use crate::received::Received;
+use crate::server::Server;
+use crate::{NewestPoints, PointCounts, Poll, PollError, PollLimits, Probe};
+
+/// The measurements that tasks read of each database. `None` stands for all measurements.
+pub type Wanted = BTreeMap<Dbrp, BTreeSet<Option<Str>>>;
+
+/// Something for the driver to do. Each request must get its response, even if it fails.
+pub enum Output {
+    /// Ping this InfluxDB, and call [`Sources::handle_ping`].
+    Ping(Str),
+    /// List the databases of an InfluxDB and the contents of the given ones, and call
+    /// [`Sources::handle_survey`].
+    Survey {
+        server: Str,
+        databases: BTreeSet<Str>,
+    },
+    /// Run the probe, and call [`Sources::handle_probe`].
+    Probe(Probe),
+    /// Run the poll, and call [`Sources::handle_poll`].
+    Poll(Box<Poll>),
+    Notice(Notice),
+}
+
+/// A change that is worth a line in the log.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Notice {
+    Unreachable {
+        server: Str,
+        error: Str,
+    },
+    Reachable {
+        server: Str,
+    },
+    CredentialsRejected {
+        server: Str,
+        error: String,
+    },
+    /// InfluxDB has stored points that haven't arrived.
+    Gap(Dbrp),
+    PollingStarted(Dbrp),
+    PollingFailed(Dbrp, PollError),
+    /// All series are pushed, so polling is no longer needed.
+    PollingEnded(Dbrp),
+}
+
+/// A database that tasks read.
+struct Database {
+    measurements: BTreeSet<Option<Str>>,
+    /// When tasks began to read it. Older points are not missing.
+    wanted_since: Time,
+    probing: Probing,
+    polling: Option<Polling>,
+}
+
+/// A member's InfluxDBs and the databases that its tasks read, as a state machine without I/O.
+///
+/// Call [`Sources::tick`] at the times that [`Sources::next_tick`] gives, and the `handle_` and
+/// `set_` methods as things happen. Then carry out all of [`Sources::poll_output`]. The other
+/// methods only read.
+#[derive(Default)]
+pub struct Sources {
+    /// `None` if `[task] catch-up` is off, and with it probes and polls.
+    limits: Option<PollLimits>,
+    servers: BTreeMap<Str, Server>,
+    /// The name of the default InfluxDB.
+    default: Str,
+    survey: Survey,
+    databases: BTreeMap<Dbrp, Database>,
+    newest: NewestPoints,
+    received: Received,
+    /// For each audience, the id of the alert that reports the latest outage.
+    reporters: BTreeMap<Str, Str>,
+    /// This member is short of CPU, so a timeout says nothing about InfluxDB.
+    is_member_slow: bool,
+    last_tick: Option<Time>,
+    outputs: VecDeque<Output>,
+}
+
+impl Sources {
+    /// Without `limits`, nothing is probed or polled.
+    pub fn new(limits: Option<PollLimits>) -> Self {
+        Self { limits, ..Self::default() }
+    }
+
+    /// Sets the enabled InfluxDBs. Call it whenever their configuration changes.
+    pub fn set_servers(&mut self, names: &[Str], default: Str) {
+        self.servers.retain(|name, _| names.contains(name));
+        for name in names {
+            self.servers.entry(name.clone()).or_default();
+        }
+        self.default = default;
+        self.survey.repeat_soon();
+    }
+
+    /// Makes the requests that are due. `log` learns which databases are probed and polled.
+    pub fn tick(&mut self, now: Now, wanted: Wanted, log: &mut WriteLog) {
+        // A task that is new now may have started right after the previous tick.
+        let previous_tick = self.last_tick.replace(now.wall).unwrap_or(now.wall);
+        self.set_wanted(wanted, previous_tick);
+        self.is_member_slow = log.contact.is_slow();
+
+        self.start_pings(now);
+        self.start_survey(now);
+        if let Some(limits) = self.limits {
+            self.note_bypasses(now, log);
+            self.update_polling(now, limits, log);
+            self.update_probes(now, log);
+        }
+    }
+
+    fn set_wanted(&mut self, wanted: Wanted, since: Time) {
+        self.databases.retain(|dbrp, _| wanted.contains_key(dbrp));
+        for (dbrp, measurements) in wanted {
+            let database = self.databases.entry(dbrp).or_insert_with(|| Database {
+                measurements: BTreeSet::new(),
+                wanted_since: since,
+                probing: Probing::default(),
+                polling: None,
+            });
+            database.measurements = measurements;
+        }
+    }
+
+    /// The time until the next call of [`Sources::tick`].
+    pub fn next_tick(&self, now: Instant) -> Duration {
+        let pings = self.servers.values().map(|server| server.next_ping);
+        let probes = self.databases.values().filter_map(|database| database.probing.next_check());
+        let polls = self.pollings().filter_map(|(_, polling)| polling.next_poll());
+        pings.chain(probes).chain(polls).fold(now + COMPARE_INTERVAL, Instant::min).since(now)
+    }
+
+    pub fn poll_output(&mut self) -> Option<Output> {
+        self.outputs.pop_front()
+    }
+
+    fn notify(&mut self, notice: Notice) {
+        self.outputs.push_back(Output::Notice(notice));
+    }
+
+    /// Records a write. `measurements` covers all of its lines, and `points` are those that tasks
+    /// want.
+    pub fn handle_write(
+        &mut self,
+        now: Now,
+        dbrp: &Dbrp,
+        kind: WriteKind,
+        measurements: &[Measurement],
+        points: &[Arc<Point>],
+    ) {
+        if kind != WriteKind::Local {
+            self.newest.note(dbrp, measurements, now.wall);
+        }
+        if let Some(polling) = self.polling_mut(dbrp) {
+            polling.note_pushed(now.wall, points);
+        }
+    }
+
+    /// Counts the points of a write by measurement. `is_wanted` is true if a task reads the
+    /// database.
+    pub fn count_write<'a>(
+        &mut self,
+        now: Instant,
+        dbrp: &Dbrp,
+        is_wanted: bool,
+        counts: impl Iterator<Item = (&'a Str, usize)>,
+    ) {
+        self.received.add(dbrp, is_wanted, Some(now), counts);
+    }
+
+    /// True if any point of a measurement has arrived since the member started.
+    pub fn has_received(&self, dbrp: &Dbrp, measurement: &Str) -> bool {
+        self.received.has(dbrp, measurement)
+    }
+
+    pub fn received(&self) -> PointCounts {
+        self.received.all()
+    }
+
+    pub fn newest(&self) -> &NewestPoints {
+        &self.newest
+    }
+}
