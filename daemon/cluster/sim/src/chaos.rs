@@ -80,8 +80,10 @@ impl ChaosPlan {
     }
 
     pub(crate) fn destination(&self, seed: u64) -> Destination {
-        let all = [Destination::Influxdb, Destination::Both, Destination::Cluster];
-        self.destination.unwrap_or(all[(seed % 3) as usize])
+        // The offset combines each destination with each spread and redundancy.
+        let all =
+            [Destination::Influxdb, Destination::Both, Destination::Cluster, Destination::Polled];
+        self.destination.unwrap_or(all[((seed + seed / 4) % 4) as usize])
     }
 }
 

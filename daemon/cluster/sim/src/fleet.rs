@@ -46,6 +46,8 @@ pub(crate) struct Collection {
     pub(crate) time: Duration,
     pub(crate) samples: BTreeMap<Str, Sample>,
     pub(crate) points: BTreeMap<Str, Vec<Arc<Point>>>,
+    /// The points of all tasks in line protocol.
+    lines: String,
 }
 
 /// The body of a request: the oldest collections in the buffer of a writer.
@@ -58,7 +60,11 @@ pub(crate) struct Batch {
 }
 
 impl Batch {
-    pub(crate) fn points(&self, task: &str) -> Arc<[Arc<Point>]> {
+    pub(crate) fn body(&self) -> String {
+        self.collections.iter().map(|collection| collection.lines.as_str()).collect()
+    }
+
+    pub(crate) fn points(&self, task: &str) -> Vec<Arc<Point>> {
         self.collections.iter().flat_map(|collection| &collection.points[task]).cloned().collect()
     }
 }
@@ -81,7 +87,16 @@ struct Writer {
     failures: u32,
 }
 
+/// Gives the sample of a host at a time.
+pub(crate) type Script = Box<dyn Fn(usize, Duration) -> Sample>;
+
 pub(crate) struct Fleet {
+    /// Replaces the random samples.
+    pub(crate) script: Option<Script>,
+    /// The most errors of a host at one time. InfluxDB stores only one point for them.
+    pub(crate) max_errors: u32,
+    /// The writers of each rack send nothing to InfluxDB before this time.
+    pub(crate) backs_off_until: [Duration; RACKS],
     /// The mean time between two changes of any host. With `None`, all levels stay as they are, and
     /// no request fails.
     pub(crate) every: Option<Duration>,
@@ -105,7 +120,17 @@ impl Fleet {
         };
         let writers = (0..HOSTS).map(writer).collect();
         let outages = [None; RACKS];
-        Self { every: None, start, writers, outages, interner: Interner::new(), rng }
+        Self {
+            script: None,
+            max_errors: u32::MAX,
+            backs_off_until: [Duration::ZERO; RACKS],
+            every: None,
+            start,
+            writers,
+            outages,
+            interner: Interner::new(),
+            rng,
+        }
     }
 
     /// Fills the buffers of a writer up to the present. Returns the time until its next flush.
@@ -122,18 +147,29 @@ impl Fleet {
         writer.next_collection += COLLECT_INTERVAL;
         let changes = self.every.map_or(0.0, |every| COLLECT_INTERVAL.div_duration_f64(every));
         let chance = (changes / (CHANGES * HOSTS * writer.hosts.len()) as f64).min(1.0);
-        let mut collection = Collection { time, samples: BTreeMap::new(), points: BTreeMap::new() };
+        let mut collection = Collection {
+            time,
+            samples: BTreeMap::new(),
+            points: BTreeMap::new(),
+            lines: String::new(),
+        };
         let (database, policy) = &*DBRP;
         for (task, monitored) in &mut writer.hosts {
-            let sample = monitored.sample(chance, &mut self.rng);
+            let mut sample = match &self.script {
+                Some(script) => script(host, time),
+                None => monitored.sample(chance, &mut self.rng),
+            };
+            sample.errors = sample.errors.min(self.max_errors);
+            let lines = sample.lines(task, host, true_time(time));
             let points = line_protocol::parse(
-                sample.lines(host).as_bytes(),
+                lines.as_bytes(),
                 true_time(time),
                 Precision::default(),
                 &mut self.interner,
                 database,
                 policy,
             );
+            collection.lines += &lines;
             collection.samples.insert(task.clone(), sample);
             collection.points.insert(task.clone(), points.expect("the lines are valid"));
         }

@@ -3,6 +3,7 @@
 use std::fmt::Write as _;
 use std::time::Duration;
 
+use model::Time;
 use rand::RngExt as _;
 use rand::rngs::StdRng;
 
@@ -60,21 +61,22 @@ impl Host {
 }
 
 impl Sample {
-    /// Its points in line protocol, without their time.
-    pub(crate) fn lines(self, host: usize) -> String {
+    /// Its points in line protocol. The tag `task` keeps the series of different tasks apart.
+    pub(crate) fn lines(self, task: &str, host: usize, time: Time) -> String {
         let Self { cpu, written, requests, watts, has_beat, errors } = self;
-        let tags = format!("host=h{host},rack=r{}", rack_of(host));
+        let tags = format!("host=h{host},rack=r{},task={task}", rack_of(host));
+        let time = time.0;
         let mut lines = format!(
-            "load,{tags} cpu={cpu}i,written={written}i,requests={requests}i,watts={watts}i\n"
+            "load,{tags} cpu={cpu}i,written={written}i,requests={requests}i,watts={watts}i {time}\n"
         );
         if has_beat {
-            let _ = writeln!(lines, "beat,{tags} up=true");
+            let _ = writeln!(lines, "beat,{tags} up=true {time}");
         }
         for occurrence in 0..errors {
-            let _ = writeln!(lines, "errors,{tags} count=1i,occurrence={occurrence}i");
+            let _ = writeln!(lines, "errors,{tags} count=1i,occurrence={occurrence}i {time}");
         }
         if errors == 0 {
-            let _ = writeln!(lines, "errors,{tags} count=0i,occurrence=0i");
+            let _ = writeln!(lines, "errors,{tags} count=0i,occurrence=0i {time}");
         }
         lines
     }

@@ -1,42 +1,130 @@
-//! InfluxDB: a list of the points that writers have sent to it.
+//! InfluxDB: a store of points that can be down, or reject the credentials of a member.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::sync::Arc;
-use std::time::Duration;
 
-use model::Point;
+use engine::Series;
+use model::{BatchPoint, Extent, Point, Str, Tags, Time, Value};
 use replica::Read;
+use sources::{Catalog, Contents, NewestStore, PollError, Store};
 
-use crate::fleet::{Batch, Collection};
-use crate::node::since_start;
+use crate::fleet::Batch;
+use crate::rules::DBRP;
+
+/// The name of the only `[[influxdb]]`.
+pub(crate) const SERVER: &str = "main";
 
 #[derive(Default)]
 pub(crate) struct InfluxDb {
     /// While this is true, it accepts no writes and answers no queries.
     pub(crate) is_down: bool,
-    /// By time and host.
-    collections: BTreeMap<(Duration, usize), Arc<Collection>>,
+    /// The version of the password of the members. Writers have credentials of their own.
+    pub(crate) password: u32,
+    /// The points of each series, by measurement, task and host.
+    series: BTreeMap<(Str, Str, usize), BTreeMap<Time, Arc<Point>>>,
 }
 
 impl InfluxDb {
+    /// A point replaces one with the same series and time.
     pub(crate) fn write(&mut self, batch: &Batch) {
-        for collection in &batch.collections {
-            self.collections.insert((collection.time, batch.host), collection.clone());
+        for (task, points) in batch.collections.iter().flat_map(|collection| &collection.points) {
+            for point in points {
+                let key = (point.name.clone(), task.clone(), batch.host);
+                self.series.entry(key).or_default().insert(point.time, point.clone());
+            }
         }
     }
 
-    /// The time of the newest point before `end`.
-    pub(crate) fn newest(&self, end: Duration) -> Option<Duration> {
-        self.collections.range(..(end, 0)).next_back().map(|((time, _), _)| *time)
+    pub(crate) fn catalog(&self) -> Catalog {
+        let (database, policy) = &*DBRP;
+        let measurements = self.series.keys().map(|(name, ..)| name.to_string()).collect();
+        let contents = Contents { policies: [policy.to_string()].into(), measurements };
+        [(database.to_string(), contents)].into()
     }
 
-    /// The points of a task in order of time. A point replaces one with the same series and time.
+    /// The points of a task, in order of time.
     pub(crate) fn read(&self, task: &str, read: Read) -> Vec<Arc<Point>> {
-        let from = self.collections.range((since_start(read.from.0), 0)..);
-        let found = from.take_while(|((time, _), _)| *time <= since_start(read.until.0));
-        let series = found.flat_map(|(_, collection)| {
-            collection.points[task].chunk_by(|a, b| a.series_hash() == b.series_hash())
-        });
-        series.filter_map(|points| points.last().cloned()).collect()
+        let series = self.series.iter().filter(|((_, owner, _), _)| **owner == *task);
+        let times = read.from..read.until.plus(model::Duration(1));
+        let mut points: Vec<_> =
+            series.flat_map(|(_, points)| within(points, &times)).cloned().collect();
+        points.sort_by_key(|point| point.time);
+        points
+    }
+
+    /// The points of one series of a task, oldest first.
+    pub(crate) fn points(&self, measurement: &str, task: &str, host: usize) -> Vec<Arc<Point>> {
+        let series = self.series.get(&(measurement.into(), task.into(), host));
+        series.into_iter().flat_map(BTreeMap::values).cloned().collect()
+    }
+
+    /// Answers the only query that simulated batch tasks make: the sum of `watts` over all hosts.
+    pub(crate) fn sum_watts(&self, task: &str, statement: &str) -> Vec<Series> {
+        let mut times = statement.split('\'').filter_map(|quoted| quoted.parse::<Time>().ok());
+        let (from, end) = times.next().zip(times.next()).expect("each query has a time range");
+        let points = self.read(task, Read { from, until: end.minus(model::Duration(1)) });
+        let watts = points.iter().filter_map(|point| point.fields.get("watts")?.as_float());
+        let Some(sum) = watts.reduce(|sum, watts| sum + watts) else { return Vec::new() };
+
+        let fields = [("sum".into(), Value::Float(sum))].into_iter().collect();
+        let row = BatchPoint { fields, tags: Tags::empty(), time: from };
+        vec![Series { name: "load".into(), tags: Tags::empty(), points: vec![row] }]
+    }
+
+    /// The series of one measurement, or of all.
+    fn series_of(
+        &self,
+        measurement: Option<&Str>,
+    ) -> impl Iterator<Item = &BTreeMap<Time, Arc<Point>>> {
+        let all = self.series.iter();
+        let selected = all.filter(move |((name, ..), _)| measurement.is_none_or(|m| m == name));
+        selected.map(|(_, points)| points)
+    }
+}
+
+/// Like in a real query, a range may end before it begins.
+fn within<'a>(
+    points: &'a BTreeMap<Time, Arc<Point>>,
+    times: &Range<Time>,
+) -> impl DoubleEndedIterator<Item = &'a Arc<Point>> + use<'a> {
+    points.range(times.start..times.end.max(times.start)).map(|(_, point)| point)
+}
+
+impl Store for InfluxDb {
+    async fn read(
+        &self,
+        measurement: Option<&Str>,
+        extent: Extent<'_>,
+        _limit: usize,
+    ) -> Result<Vec<Arc<Point>>, PollError> {
+        let is_selected =
+            |point: &&Arc<Point>| extent.series.is_empty() || extent.series.contains(&point.tags);
+        let mut found = Vec::new();
+        for series in self.series_of(measurement) {
+            let mut points = within(series, extent.times).filter(is_selected).cloned();
+            if extent.only_latest {
+                found.extend(points.next_back());
+            } else {
+                found.extend(points);
+            }
+        }
+        Ok(found)
+    }
+}
+
+impl NewestStore for InfluxDb {
+    async fn newest(
+        &self,
+        measurements: &[Option<Str>],
+        times: &Range<Time>,
+    ) -> Result<BTreeMap<String, Time>, String> {
+        let mut newest = BTreeMap::new();
+        let series = measurements.iter().flat_map(|name| self.series_of(name.as_ref()));
+        for point in series.filter_map(|series| within(series, times).next_back()) {
+            let time = newest.entry(point.name.to_string()).or_insert(point.time);
+            *time = point.time.max(*time);
+        }
+        Ok(newest)
     }
 }

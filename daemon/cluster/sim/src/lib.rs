@@ -1,11 +1,12 @@
-//! Simulated clusters: the production state machines of `member`, `replica` and `engine` run on a
-//! virtual network with virtual clocks, disks and InfluxDB, under faults, and are checked against
-//! the invariants in `check.rs`. Members compute their events from the writes of `fleet.rs`, by the
-//! TICKscript in `rules.rs`. They are judged by the events that follow from the data, which
-//! `truth.rs` computes, and a `deadman` by the specification in `beats.rs`.
+//! Simulated clusters: the production state machines of `member`, `replica`, `sources` and
+//! `engine` run on a virtual network with virtual clocks, disks and InfluxDB, under faults, and are
+//! checked against the invariants in `check.rs`. Members compute their events from the writes of
+//! `fleet.rs`, by the TICKscript in `rules.rs`. They are judged by the events that follow from the
+//! data, which `truth.rs` computes, and a `deadman` by the specification in `beats.rs`.
 //!
 //! This is a library for tests and for the program `simulate`. Start with [`World`]. `chaos.rs`
-//! runs random faults from a seed, and `scenario.rs` plays the transcripts in `scenarios/`.
+//! runs random faults from a seed, `restarts.rs` goes through all kinds of restarts, and
+//! `scenario.rs` plays the transcripts in `scenarios/`.
 //!
 //! Invariant: the same seed gives the same trace on every platform.
 
@@ -23,8 +24,8 @@ mod measure;
 mod network;
 mod node;
 mod observed;
-mod pings;
 mod receiver;
+mod restarts;
 mod rules;
 mod runner;
 mod scenario;

@@ -2,6 +2,7 @@
 //! faults, and the events that follow from the data.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 use std::time::Duration;
 
 use alert::{Body, Level};
@@ -136,11 +137,24 @@ pub struct Observed {
     /// at once can raise it then. Those of a `deadman` follow from `beats` instead.
     pub(crate) expected: BTreeMap<EventName, Duration>,
     pub(crate) beats: Beats,
+    /// See [`crate::Settings::poll_delay`].
+    pub(crate) poll_delay: Duration,
+    /// The times in which members that poll could read nothing, because their password was wrong.
+    pub(crate) lockouts: Vec<Range<Duration>>,
+    /// The gaps that tasks have reported, as lines of the story.
+    pub(crate) gaps: Vec<String>,
 }
 
 impl Observed {
     pub fn event(&mut self, name: &EventName) -> &mut EventHistory {
         self.events.entry(name.clone()).or_default()
+    }
+
+    /// When a healthy member gets the points that were stored at this time.
+    pub(crate) fn readable_at(&self, stored: Duration) -> Duration {
+        let polled = stored + self.poll_delay;
+        let is_in_the_way = |times: &&Range<Duration>| times.start <= polled && stored < times.end;
+        self.lockouts.iter().find(is_in_the_way).map_or(polled, |times| times.end.max(polled))
     }
 
     pub(crate) fn end_partition(&mut self, now: Duration) {

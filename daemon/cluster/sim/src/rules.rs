@@ -61,15 +61,24 @@ pub(crate) static DBRP: LazyLock<Dbrp> = LazyLock::new(|| ("db".into(), "autogen
 pub(crate) fn plan(version: u64, has_inline: bool) -> Plan {
     let script = SCRIPT.replace("INLINE", if has_inline { ".post('http://receiver')" } else { "" });
     let script = script.replace("FILTER", &(version / 2).to_string());
-    let vars = &BTreeMap::new();
-    let functions = &Functions::new();
-    let task_type = TaskType::Stream;
-    let definition = Definition { task_type, vars, template: false, functions, deadman: None };
-    Plan::build(&script, definition).expect("the script is valid")
+    build(&script, TaskType::Stream)
 }
 
-pub(crate) fn settings(task: &Str, has_run: bool) -> Settings {
-    Settings { align_windows: true, has_run, ..Settings::new(task.clone(), vec![DBRP.clone()]) }
+pub(crate) fn build(script: &str, task_type: TaskType) -> Plan {
+    let vars = &BTreeMap::new();
+    let functions = &Functions::new();
+    let definition = Definition { task_type, vars, template: false, functions, deadman: None };
+    Plan::build(script, definition).expect("the script is valid")
+}
+
+pub(crate) fn settings(task: &Str, has_run: bool, catch_up: model::Duration) -> Settings {
+    Settings {
+        align_windows: true,
+        has_run,
+        influxdbs: ["".into()].into(),
+        catch_up,
+        ..Settings::new(task.clone(), vec![DBRP.clone()])
+    }
 }
 
 pub(crate) fn start(spec: &TaskSpec) -> Task {

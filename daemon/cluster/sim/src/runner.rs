@@ -1,17 +1,19 @@
 //! What a process holds besides its member: the log of writes, and its tasks.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use engine::Token;
 use member::Callee;
+use model::line_protocol::Interner;
 use model::{MemberId, Point, Str};
 use notify::Attempt;
 use replica::{Instant, Read, Replica, Response, WriteLog};
 use rpc::{LogPage, StateReply};
+use sources::Sources;
 
 use crate::fleet::Batch;
-use crate::pings::Pings;
 use crate::write::Write;
 
 pub(crate) struct Runner {
@@ -25,14 +27,10 @@ pub(crate) struct Runner {
     pub(crate) is_check_due: bool,
     /// True if the process has an open connection to the receiver.
     pub(crate) is_connected: bool,
-    /// Points in InfluxDB up to this time are no sign of a gap.
-    pub(crate) newest: Duration,
-    /// A [`Job::Probed`] is scheduled.
-    pub(crate) is_probing: bool,
-    /// No probe begins before this time.
-    pub(crate) next_probe: Duration,
-    pub(crate) backlog: Option<Backlog>,
-    pub(crate) pings: Pings,
+    pub(crate) sources: Sources,
+    /// The version of the InfluxDB password that the process was started with.
+    pub(crate) password: u32,
+    pub(crate) interner: Interner,
     pub(crate) tasks: BTreeMap<Str, SimulatedTask>,
     /// Jobs that wait while the process is paused.
     pub(crate) waiting: Vec<Job>,
@@ -48,36 +46,16 @@ impl Runner {
             needed_checks: false,
             is_check_due: false,
             is_connected: false,
-            newest: Duration::ZERO,
-            is_probing: false,
-            next_probe: Duration::ZERO,
-            backlog: None,
-            pings: Pings::default(),
+            sources: Sources::default(),
+            password: 0,
+            interner: Interner::new(),
             tasks: BTreeMap::new(),
             waiting: Vec::new(),
         }
     }
-
-    /// Notes the time of the newest point in a write.
-    pub(crate) fn note_newest(&mut self, time: Duration) {
-        self.newest = self.newest.max(time);
-        self.backlog.take_if(|backlog| backlog.end <= time);
-        if let Some(backlog) = &mut self.backlog {
-            backlog.is_arriving = true;
-        }
-    }
-}
-
-/// Old points that InfluxDB has, and that their writers have yet to send to `/cluster`.
-pub(crate) struct Backlog {
-    /// The time of the newest of them.
-    pub(crate) end: Duration,
-    /// Some have come since the last probe began.
-    pub(crate) is_arriving: bool,
 }
 
 /// Something for a process to do.
-#[derive(Debug)]
 pub(crate) enum Job {
     /// See [`member::Output::CompareLevels`].
     CompareLevels(Arc<alert::TopicLevels>),
@@ -90,17 +68,10 @@ pub(crate) enum Job {
     Page(MemberId, Option<LogPage>),
     /// A comparison was refused, because this member has been removed.
     Removal(MemberId),
-    /// The query of a probe has ended.
-    Probed {
-        /// The time of the newest point, if InfluxDB has answered.
-        found: Option<Duration>,
-        /// The probe waits for that point until then.
-        deadline: Duration,
-    },
-    /// Ping InfluxDB. It repeats.
-    Ping,
-    /// A ping has ended.
-    Pinged,
+    /// Call [`Sources::tick`]. It repeats.
+    TickSources,
+    /// A request of the [`Sources`] has ended.
+    Request(Box<sources::Output>),
     /// Let the tasks act on what the comparisons have found.
     Check,
     /// Check which tasks should run here.
@@ -126,6 +97,12 @@ pub(crate) enum Supply {
     Reply(MemberId, StateReply),
     Load,
     Slice(Read),
+    /// The answer to a query that the task made after this many [`SimulatedTask::copies`].
+    Answer {
+        copies: u64,
+        token: Token,
+        statement: String,
+    },
 }
 
 /// The [`Response`]s that need no reply.
@@ -166,6 +143,10 @@ pub(crate) struct SimulatedTask {
     pub(crate) replica: Replica,
     /// Differs between the starts of a task.
     pub(crate) start: u64,
+    /// The number of states that it has copied since then.
+    pub(crate) copies: u64,
+    /// The measurements that it reads. `None` stands for all.
+    pub(crate) measurements: BTreeSet<Option<Str>>,
     pub(crate) wake: Option<Duration>,
     /// The ids of its inline handlers.
     pub(crate) handlers: Vec<Str>,
@@ -173,4 +154,17 @@ pub(crate) struct SimulatedTask {
     pub(crate) is_boot: bool,
     /// The read that is under way, and the points that it has yet to bring.
     pub(crate) reading: Option<(Read, Vec<Arc<Point>>)>,
+}
+
+impl SimulatedTask {
+    /// The points that this task reads, if there are any.
+    pub(crate) fn share(&self, points: &[Arc<Point>]) -> Option<Arc<[Arc<Point>]>> {
+        let id = &self.replica.spec().settings.task_id;
+        let is_read = |point: &&Arc<Point>| {
+            point.tags.get("task") == Some(id)
+                && self.measurements.contains(&Some(point.name.clone()))
+        };
+        let share: Arc<[_]> = points.iter().filter(is_read).cloned().collect();
+        (!share.is_empty()).then_some(share)
+    }
 }

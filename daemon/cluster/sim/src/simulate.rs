@@ -18,6 +18,7 @@ use crate::chaos::{ChaosPlan, ChaosRun, FaultKind};
 use crate::check::INVARIANTS;
 use crate::counts::Counts;
 use crate::measure::{self, Measurement, percentile};
+use crate::restarts::RestartOptions;
 use crate::scenario;
 
 /// With this many seeds and all faults, every fault must happen and every invariant be checked.
@@ -47,6 +48,9 @@ pub enum SimulateCommand {
     /// Run random faults and check the invariants. Exits with 1 if a seed violates one, or if 100
     /// or more seeds with all faults leave a fault or an invariant unused.
     Chaos(ChaosOptions),
+    /// Restart InfluxDB and the members in every way, and compare the alerts with the stored
+    /// points. Exits with 1 if any alert is false, lost or late.
+    Restarts(RestartOptions),
     /// Measure clusters without chaos. Exits with 1 if a target is missed.
     Measure {
         /// Cluster sizes, separated by commas.
@@ -94,6 +98,7 @@ impl SimulateCommand {
     pub fn run(self) -> Result<(String, bool), String> {
         match self {
             Self::Chaos(options) => options.run(),
+            Self::Restarts(options) => Ok(run_restarts(&options)),
             Self::Measure { members, seeds, json } => {
                 let rows = measure::measure(&members, seeds.get());
                 let text = if json { to_json(&rows) } else { measure::table(&rows) };
@@ -105,6 +110,39 @@ impl SimulateCommand {
             }),
         }
     }
+}
+
+/// Runs a job for each item, on all cores.
+fn on_all_cores<T>(items: impl Iterator<Item = T> + Send, job: impl Fn(T) + Sync) {
+    let items = Mutex::new(items);
+    let next = || items.lock().ok()?.next();
+    let cores = thread::available_parallelism().map_or(1, NonZero::get);
+    thread::scope(|scope| {
+        for _ in 0..cores {
+            scope.spawn(|| std::iter::from_fn(next).for_each(&job));
+        }
+    });
+}
+
+fn run_restarts(options: &RestartOptions) -> (String, bool) {
+    let cases = options.cases();
+    let results = Mutex::new(BTreeMap::new());
+    on_all_cores(cases.iter().enumerate(), |(index, case)| {
+        let result = case.run();
+        results.lock().expect("no run panics with the lock").insert(index, result);
+    });
+
+    let mut text = String::new();
+    let mut failed = 0;
+    for (index, (story, faults)) in results.into_inner().expect("all runs have ended") {
+        text += &story;
+        if !faults.is_empty() {
+            failed += 1;
+            let _ = writeln!(text, "{}\n  {}", cases[index], faults.join("\n  "));
+        }
+    }
+    let _ = writeln!(text, "{} cases: {failed} failed", cases.len());
+    (text, failed == 0)
 }
 
 fn to_json(value: &impl Serialize) -> String {
@@ -153,25 +191,14 @@ impl ChaosOptions {
 
     /// Runs the seeds on all cores.
     fn run_seeds(&self) -> Summary {
-        let seeds = Mutex::new(self.seeds.clone());
         let summary = Mutex::new(Summary::default());
         let lock = || summary.lock().expect("panics are caught outside the lock");
-        let next_seed = || seeds.lock().ok()?.next();
-        let work = || {
-            while (!self.first || lock().failures.is_empty())
-                && let Some(seed) = next_seed()
-            {
-                let failure = self.run_seed(seed, |run| lock().add(seed, run));
-                let mut summary = lock();
-                summary.seeds += 1;
-                summary.failures.extend(failure.map(|text| (seed, text)));
-            }
-        };
-        let cores = thread::available_parallelism().map_or(1, NonZero::get);
-        thread::scope(|scope| {
-            for _ in 0..cores {
-                scope.spawn(work);
-            }
+        let seeds = self.seeds.clone().take_while(|_| !self.first || lock().failures.is_empty());
+        on_all_cores(seeds, |seed| {
+            let failure = self.run_seed(seed, |run| lock().add(seed, run));
+            let mut summary = lock();
+            summary.seeds += 1;
+            summary.failures.extend(failure.map(|text| (seed, text)));
         });
         std::mem::take(&mut lock())
     }

@@ -92,13 +92,18 @@ impl Settings {
         self.destination == Destination::Influxdb
     }
 
+    /// The longest time that a stored point waits for the next poll.
+    pub(crate) fn poll_delay(&self) -> Duration {
+        let polls = self.destination == Destination::Polled;
+        if polls { sources::POLL_INTERVAL.to_std() } else { Duration::ZERO }
+    }
+
     pub(crate) fn zone_of(&self, host: usize) -> usize {
         host % self.zones
     }
 }
 
 /// A scheduled event. The first two numbers are the host and its [`Node::life`].
-#[derive(Debug)]
 pub(crate) enum Happening {
     Input(usize, u64, Input),
     Commit(usize, u64, WriteNumber),
@@ -252,7 +257,7 @@ impl World {
             network: Network::default(),
             influxdb: InfluxDb::default(),
             receiver: Receiver::Well,
-            observed: Observed::default(),
+            observed: Observed { poll_delay: settings.poll_delay(), ..Observed::default() },
             checks: Checks::default(),
             trap: None,
             story: Vec::new(),

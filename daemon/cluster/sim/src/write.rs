@@ -23,12 +23,14 @@ pub enum Destination {
     Cluster,
     /// Both `/cluster` and InfluxDB, which has no subscriptions.
     Both,
+    /// InfluxDB, which has no subscriptions, so that members poll it.
+    Polled,
 }
 
 impl Destination {
     pub(crate) fn outputs(self) -> &'static [Output] {
         match self {
-            Self::Influxdb => &[Output::Influxdb],
+            Self::Influxdb | Self::Polled => &[Output::Influxdb],
             Self::Cluster => &[Output::Cluster],
             Self::Both => &[Output::Influxdb, Output::Cluster],
         }

@@ -28,6 +28,10 @@ const THROTTLED_PAUSE: Duration = Duration::from_millis(1500);
 const THROTTLED_RUN: Duration = Duration::from_millis(200);
 /// Mean time between the starts of two processes after a power cut.
 const START_INTERVAL: Duration = Duration::from_secs(1);
+/// Mean time between the starts of InfluxDB and of the members after a reboot.
+const BOOT_SPREAD: Duration = Duration::from_secs(8);
+/// In a rolling restart, the next member is stopped at least this long after the last one's start.
+const ROLL_PAUSE: Duration = Duration::from_secs(3);
 /// Mean time after which an administrator checks that an added member has joined.
 const VERIFY_AFTER: Duration = Duration::from_secs(20);
 
@@ -84,6 +88,12 @@ pub(crate) enum FaultKind {
     Subscriptions,
     /// InfluxDB is down, so the writers keep their points.
     Influxdb,
+    /// InfluxDB and all processes of a zone lose power together, and return in any order.
+    Reboot,
+    /// InfluxDB is down, and a process is restarted meanwhile.
+    RestartInOutage,
+    /// InfluxDB rejects the members' password, until they are restarted one after the other.
+    Credentials,
     /// A rack loses its uplink for minutes, and its writers then send their buffers.
     Uplink,
     /// All tasks get a new version.
@@ -95,10 +105,19 @@ pub(crate) enum FaultKind {
 }
 
 impl FaultKind {
+    /// The simple faults that this one consists of.
+    fn parts(self) -> Vec<Self> {
+        match self {
+            Self::Reboot => vec![Self::Power, Self::Influxdb],
+            Self::RestartInOutage => vec![Self::Stop, Self::Influxdb],
+            _ => vec![self],
+        }
+    }
+
     fn mean_length(self) -> Duration {
         Duration::from_secs(match self {
             Self::Edit => 1,
-            Self::Uplink => 90,
+            Self::Uplink | Self::Credentials => 90,
             _ => 25,
         })
     }
@@ -113,6 +132,10 @@ impl fmt::Display for FaultKind {
 pub(super) enum Undo {
     /// Starts the last of these hosts, and the others later.
     Start(Vec<usize>),
+    /// Undoes both, soon after each other.
+    Both(Box<[Self; 2]>),
+    /// Restarts the last of these hosts, and the others later.
+    Roll(Vec<usize>),
     /// Starts a host with a new release.
     Upgrade(usize),
     /// Starts a host that lost its disk and removes its former member.
@@ -144,7 +167,14 @@ impl ChaosRun<'_> {
         {
             let world = &mut self.world;
             world.say(|| format!("fault: {kind} at m{host}"));
-            world.observed.faults.push(Fault { kind, host, from: world.now, to: Duration::MAX });
+            for kind in kind.parts() {
+                world.observed.faults.push(Fault {
+                    kind,
+                    host,
+                    from: world.now,
+                    to: Duration::MAX,
+                });
+            }
             self.counts.add(&kind.to_string(), 1);
             self.undo_later(kind.mean_length(), undo);
         }
@@ -194,7 +224,26 @@ impl ChaosRun<'_> {
             }
             FaultKind::Remove => return self.remove(n).map(Undo::Add),
             FaultKind::Subscriptions if !world.settings.has_subscriptions() => return None,
-            FaultKind::Influxdb if !world.settings.has_influxdb() => return None,
+            FaultKind::Influxdb
+            | FaultKind::Reboot
+            | FaultKind::RestartInOutage
+            | FaultKind::Credentials
+                if !world.settings.has_influxdb() =>
+            {
+                return None;
+            }
+            FaultKind::Reboot | FaultKind::RestartInOutage => {
+                let parts = kind.parts();
+                let mut undos = [self.begin(parts[0], n)?, self.begin(parts[1], n)?];
+                if kind == FaultKind::Reboot && self.chance(0.5) {
+                    undos.reverse();
+                }
+                return Some(Undo::Both(undos.into()));
+            }
+            FaultKind::Credentials => {
+                world.change_password();
+                return Some(Undo::Roll((0..world.nodes.len()).collect()));
+            }
             FaultKind::Edit if !world.has_cluster(n) => return None,
             _ => self.begin_lasting(kind, n),
         }
@@ -299,6 +348,22 @@ impl ChaosRun<'_> {
                 world.start(hosts.pop().expect("a fault has at least one host"));
                 if !hosts.is_empty() {
                     self.undo_later(START_INTERVAL, Undo::Start(hosts));
+                }
+            }
+            Undo::Both(undos) => {
+                let [first, second] = *undos;
+                self.open_faults += 1;
+                self.undo(first);
+                self.undo_later(BOOT_SPREAD, second);
+            }
+            Undo::Roll(mut hosts) => {
+                let n = hosts.pop().expect("a fault has at least one host");
+                world.restart(n);
+                if hosts.is_empty() {
+                    world.end_lockout();
+                } else {
+                    world.run(ROLL_PAUSE);
+                    self.undo_later(START_INTERVAL, Undo::Roll(hosts));
                 }
             }
             Undo::Upgrade(n) => {

@@ -45,11 +45,12 @@ pub(super) fn late(
     due: Duration,
     arrival: (Duration, usize),
 ) -> Option<Case> {
+    let readable = observed.readable_at(due);
     let is_in_fault = (observed.faults.iter())
-        .any(|fault| fault.from <= due + PROMPT && due.saturating_sub(fault.to) < RECOVERY);
+        .any(|fault| fault.from <= readable + PROMPT && due.saturating_sub(fault.to) < RECOVERY);
     let limit = if is_in_fault { PROMPT_IN_FAULT } else { PROMPT };
     let (at, _) = arrival;
-    (at > due + limit)
+    (at > readable + limit)
         .then(|| Case { arrivals: vec![arrival], ..Case::new(Deviation::Late, name, due) })
 }
 
@@ -101,7 +102,7 @@ impl World {
     /// Checks that the last level that each handler got is the one that follows from the data.
     pub(crate) fn check_levels(&mut self) {
         let mut cases = Vec::new();
-        let mut levels = self.right_levels(PROMPT);
+        let mut levels = self.right_levels(PROMPT + self.observed.poll_delay);
         levels.extend(deadman::right_levels(&self.observed, self.now));
         for right in levels {
             let mut last = BTreeMap::new();

@@ -25,8 +25,9 @@ pub(super) fn cases(observed: &Observed, now: Duration) -> Vec<Case> {
     let mut cases = Vec::new();
     for id in observed.beats.ids() {
         let received = received(observed, &id);
-        let mut changes: Vec<_> =
-            interval_ends(now).map(|end| (end, observed.beats.due_level(&id, end))).collect();
+        let mut changes: Vec<_> = interval_ends(observed, now)
+            .map(|end| (end, observed.beats.due_level(&id, end)))
+            .collect();
         changes.dedup_by_key(|(_, level)| *level);
         let due: Vec<_> =
             changes.into_iter().filter_map(|(end, level)| Some((end, level?))).collect();
@@ -60,7 +61,7 @@ pub(super) fn cases(observed: &Observed, now: Duration) -> Vec<Case> {
 /// time at which its silence began.
 pub(super) fn right_levels(observed: &Observed, now: Duration) -> Vec<EventName> {
     let Observed { events, beats, .. } = observed;
-    let Some(end) = interval_ends(now).last() else { return Vec::new() };
+    let Some(end) = interval_ends(observed, now).last() else { return Vec::new() };
     let raised = events.keys().filter(|name| name.is_deadman()).map(|name| name.id.clone());
     let ids: BTreeSet<_> = raised.chain(beats.ids()).collect();
     let right = |id: &str| {
@@ -74,7 +75,8 @@ pub(super) fn right_levels(observed: &Observed, now: Duration) -> Vec<EventName>
 }
 
 /// The ends of the intervals whose events have had time to arrive.
-fn interval_ends(now: Duration) -> impl Iterator<Item = Duration> {
+fn interval_ends(observed: &Observed, now: Duration) -> impl Iterator<Item = Duration> {
+    let now = now.saturating_sub(observed.poll_delay);
     (1..).map(|n| n * DEADMAN_INTERVAL).take_while(move |end| *end + PROMPT < now)
 }
 

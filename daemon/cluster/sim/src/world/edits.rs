@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 
 use alert::Source;
-use engine::AlertOutline;
+use engine::{AlertOutline, Plan};
 use member::{AlertTopics, Command, Input, OutOfReach, TaskEdit};
 use model::Str;
 use replica::{State, Stop};
@@ -18,10 +18,18 @@ impl World {
     /// Returns the command that defines the next version of all tasks.
     pub(crate) fn next_version(&mut self) -> Command {
         let has_inline = self.settings.task_members > 0;
+        let data = self.data_mut();
+        let plan = rules::plan(data.plans.len() as u64 + 1, has_inline);
+        let plans = data.tasks.iter().map(|id| (id.clone(), plan.clone())).collect();
+        self.add_version(plans)
+    }
+
+    /// Returns the command that gives the tasks these plans.
+    pub(super) fn add_version(&mut self, plans: BTreeMap<Str, Plan>) -> Command {
         let now = self.now;
         let data = self.data_mut();
         let version = data.plans.len() as u64 + 1;
-        data.plans.insert(version, (rules::plan(version, has_inline), now));
+        data.plans.insert(version, (plans, now));
         let define = |id: &Str| (SpecKey::task(id), Some(version.to_string().into()));
         Command::Share(data.tasks.iter().map(define).collect())
     }

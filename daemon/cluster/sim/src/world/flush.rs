@@ -12,9 +12,10 @@ use rpc::WriteKind;
 
 use super::{Happening, World};
 use crate::fleet::{Batch, Fate};
+use crate::host::rack_of;
 use crate::network::random_below;
 use crate::node::{running, until_multiple};
-use crate::rules::DEADMAN_INTERVAL;
+use crate::rules::{DBRP, DEADMAN_INTERVAL};
 use crate::runner::Job;
 use crate::write::{Inflow, Output, Write};
 
@@ -73,7 +74,8 @@ impl World {
     }
 
     fn post_to_influxdb(&mut self, batch: &Arc<Batch>) -> bool {
-        if self.influxdb.is_down {
+        let backs_off_until = self.data_mut().fleet.backs_off_until[rack_of(batch.host)];
+        if self.influxdb.is_down || self.now < backs_off_until {
             return false;
         }
         self.influxdb.write(batch);
@@ -93,13 +95,19 @@ impl World {
         // The writer abandons its request to a paused member, and tries the next one. It does the
         // same after a refusal.
         for n in members {
-            let accepts = self.nodes[n].is_up() && !self.is_known_as_removed(n);
+            let accepts =
+                self.nodes[n].is_up() && !self.refuses_writes(n) && !self.is_known_as_removed(n);
             self.work(n, Job::Forward(batch.clone()));
             if accepts {
                 return true;
             }
         }
         false
+    }
+
+    fn refuses_writes(&self, n: usize) -> bool {
+        let runner = &self.nodes[n].runner;
+        runner.sources.refuses_writes(&DBRP, &runner.log)
     }
 
     /// True if another member would refuse a forwarded write, because its sender was removed.
@@ -115,6 +123,10 @@ impl World {
     /// Handles a request to `/cluster`.
     pub(super) fn forward(&mut self, n: usize, batch: Arc<Batch>) {
         let Some(member) = &self.nodes[n].member else { return };
+        if self.refuses_writes(n) {
+            self.decided.add("write-refused", 1);
+            return;
+        }
         let mut others = member.others();
         let contact = &self.nodes[n].runner.log.contact;
         others.retain(|callee| callee.is_up || contact.may_be_up(callee.member));

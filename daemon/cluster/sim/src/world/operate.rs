@@ -11,20 +11,25 @@ use model::{MemberId, Str, Time};
 use rand::seq::SliceRandom as _;
 use rpc::{ClusterState, Frame, Header, Request};
 
-use super::queries::QUERY_TIME;
 use super::tasks::{FIRST_VERSION, HAND_OVER_TIMEOUT};
 use super::{Happening, UnsavedEvent, World, addresses, member_id, new_cluster};
 use crate::node::{Backup, since_start};
 use crate::observed::EventName;
-use crate::pings::{BYPASS_NOTICED, RETRY_INTERVAL};
 use crate::rules::DEADMAN_INTERVAL;
 use crate::runner::Runner;
+use crate::write::Destination;
 
 /// A handler that is defined and deleted while its topic has events. Its deliveries are not
 /// checked.
 pub(crate) const COMES_AND_GOES: &str = "j";
 /// `[http] shutdown-timeout`.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(10);
+/// The time between the exit of a process and its next start, in a planned restart.
+const RESTART_TIME: Duration = Duration::from_secs(3);
+/// Members notice within this time that InfluxDB is back, unless they poll.
+const RETURN_NOTICED: Duration = Duration::from_millis(510);
+/// Members notice within this time that writes to `/cluster` go on without InfluxDB.
+const BYPASS_NOTICED: Duration = Duration::from_secs(10);
 
 impl World {
     /// Kills a process. Some of the writes that are not durable are lost.
@@ -89,6 +94,15 @@ impl World {
         }
     }
 
+    /// Stops a process cleanly, and starts it again.
+    pub(crate) fn restart(&mut self, n: usize) {
+        self.resume(n);
+        self.stop(n);
+        self.run_until(2 * SHUTDOWN_TIMEOUT, |world| world.nodes[n].member.is_none());
+        self.run(RESTART_TIME);
+        self.start(n);
+    }
+
     /// Pauses a process (SIGSTOP).
     pub(crate) fn pause(&mut self, n: usize) {
         if self.nodes[n].is_up() {
@@ -116,18 +130,39 @@ impl World {
 
     pub(crate) fn stop_influxdb(&mut self) {
         self.influxdb.is_down = true;
-        let end = if self.settings.has_subscriptions() {
-            Duration::MAX
-        } else {
-            self.now + BYPASS_NOTICED
-        };
-        self.observed.beats.suspend(self.now..end);
+        self.say(|| "InfluxDB stops".to_owned());
+        let is_pushed = self.settings.destination == Destination::Both;
+        let end = if is_pushed { self.now + BYPASS_NOTICED } else { Duration::MAX };
+        self.suspend_deadman(end);
     }
 
     pub(crate) fn start_influxdb(&mut self) {
         self.influxdb.is_down = false;
-        // Members learn of it by their next ping.
-        self.observed.beats.resume(self.now + RETRY_INTERVAL + QUERY_TIME);
+        self.say(|| "InfluxDB starts".to_owned());
+        self.observed.beats.resume(self.now + RETURN_NOTICED + self.settings.poll_delay());
+    }
+
+    /// Makes InfluxDB reject the password of every process that is running now.
+    pub(crate) fn change_password(&mut self) {
+        self.influxdb.password += 1;
+        self.say(|| "the password of InfluxDB is changed".to_owned());
+        if self.settings.destination == Destination::Polled {
+            self.suspend_deadman(Duration::MAX);
+            self.observed.lockouts.push(self.now..Duration::MAX);
+        }
+    }
+
+    /// Records that all members were restarted since [`Self::change_password`].
+    pub(crate) fn end_lockout(&mut self) {
+        self.observed.beats.resume(self.now + self.settings.poll_delay());
+        for times in &mut self.observed.lockouts {
+            times.end = times.end.min(self.now);
+        }
+    }
+
+    /// The counts since the last poll are affected, too.
+    fn suspend_deadman(&mut self, end: Duration) {
+        self.observed.beats.suspend(self.now.saturating_sub(self.settings.poll_delay())..end);
     }
 
     /// Sets the offset of a host's wall clock, in nanoseconds.

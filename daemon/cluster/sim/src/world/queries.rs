@@ -1,18 +1,24 @@
-//! The queries of a process to InfluxDB: pings, reads for tasks that catch up, and probes for gaps.
+//! The requests of a process to InfluxDB: those that its [`Sources`] ask for, the reads of tasks
+//! that catch up, and the queries of batch tasks.
 //!
-//! This does what `dataplane::input::catch_up` does in the daemon.
+//! This does what `sources` and `catch_up` of `dataplane::input` do in the daemon.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
+use engine::{Answer, Token};
+use futures::FutureExt as _;
 use model::Str;
-use replica::{Probe, Read, Slice};
-use rpc::WriteKind;
+use replica::{Points, Polled, Read, Slice};
+use sources::{Output, Poll, PollError, PollLimits, Reply, Sources, SurveyError, Wanted};
 
 use super::World;
-use crate::influxdb::InfluxDb;
+use super::tasks::CATCH_UP;
+use crate::influxdb::SERVER;
 use crate::node::since_start;
 use crate::rules::DBRP;
-use crate::runner::{Backlog, Job, Supply};
+use crate::runner::{Job, Supply};
+use crate::write::Inflow;
 
 /// The daemon gathers the requests of tasks for this long before it reads.
 const GATHERING: Duration = Duration::from_millis(300);
@@ -20,40 +26,160 @@ const GATHERING: Duration = Duration::from_millis(300);
 pub(super) const QUERY_TIME: Duration = Duration::from_millis(5);
 /// A query from a host without a network fails after this time.
 const TIME_LIMIT: Duration = Duration::from_secs(5);
-/// A probe waits at least this long for the points that it has found.
-const IN_TRANSIT: Duration = Duration::from_millis(300);
-/// Without a subscription, it waits for up to this long, because writers may not have flushed.
-const IN_BUFFER: Duration = Duration::from_secs(12);
-/// The time between probes while writers have a backlog.
-const DELAY_IN_BACKLOG: Duration = Duration::from_secs(3);
 const SLICE_POINTS: usize = 1000;
 
+/// The reason why a request to InfluxDB fails.
+#[derive(Clone, Copy, Debug, thiserror::Error)]
+enum Failure {
+    #[error("InfluxDB does not answer")]
+    Unreachable,
+    #[error("InfluxDB returned 401")]
+    Rejected,
+}
+
+/// A ping needs no credentials, so a rejection counts as an answer.
+fn reply_of(access: Result<(), Failure>) -> Reply {
+    match access {
+        Err(error @ Failure::Unreachable) => Reply::Unreachable(error.to_string().into()),
+        Ok(()) | Err(Failure::Rejected) => Reply::Answered,
+    }
+}
+
 impl World {
-    /// Returns InfluxDB if it answers a host.
-    fn reach_influxdb(&self, n: usize) -> Option<&InfluxDb> {
-        (!self.influxdb.is_down && !self.network.offline.contains(&n)).then_some(&self.influxdb)
+    /// Tells if InfluxDB would answer a query of a host now.
+    fn access(&self, n: usize) -> Result<(), Failure> {
+        if self.influxdb.is_down || self.network.offline.contains(&n) {
+            Err(Failure::Unreachable)
+        } else if self.nodes[n].runner.password != self.influxdb.password {
+            Err(Failure::Rejected)
+        } else {
+            Ok(())
+        }
     }
 
     fn query_time(&self, n: usize) -> Duration {
         if self.network.offline.contains(&n) { TIME_LIMIT } else { QUERY_TIME }
     }
 
-    pub(super) fn ping(&mut self, n: usize) {
-        if self.settings.has_influxdb() {
-            self.later(n, self.query_time(n), Job::Pinged);
+    /// Gives a process that starts its `[[influxdb]]`, with the current password.
+    pub(super) fn start_sources(&mut self, n: usize) {
+        if !self.settings.has_influxdb() {
+            return;
+        }
+        let limits = PollLimits::new(engine::DEFAULT_LATENESS, CATCH_UP, usize::MAX);
+        let mut sources = Sources::new(Some(limits));
+        sources.set_servers(&[SERVER.into()], SERVER.into());
+        if self.settings.has_subscriptions() {
+            sources.set_selection(SERVER, Some(Box::new(|_| true)));
+        } else {
+            sources.set_subscribed(SERVER, BTreeSet::new());
+        }
+        let runner = &mut self.nodes[n].runner;
+        runner.sources = sources;
+        runner.password = self.influxdb.password;
+        self.tick_sources(n);
+    }
+
+    pub(super) fn tick_sources(&mut self, n: usize) {
+        let now = self.moment(n);
+        let runner = &mut self.nodes[n].runner;
+        let mut wanted = Wanted::new();
+        for task in runner.tasks.values().filter(|task| !task.measurements.is_empty()) {
+            wanted.entry(DBRP.clone()).or_default().extend(task.measurements.iter().cloned());
+        }
+        runner.sources.tick(now, wanted, &mut runner.log);
+        let wait = runner.sources.next_tick(now.into());
+        self.later(n, wait, Job::TickSources);
+
+        while let Some(output) = self.nodes[n].runner.sources.poll_output() {
+            if let Output::Notice(notice) = output {
+                self.say(|| format!("m{n}: {notice:?}"));
+            } else {
+                self.later(n, self.query_time(n), Job::Request(output.into()));
+            }
         }
     }
 
-    pub(super) fn handle_pinged(&mut self, n: usize) {
-        self.note_result(n);
-        self.later(n, self.nodes[n].runner.pings.interval(), Job::Ping);
+    /// Ends a request of the [`Sources`] of a host.
+    pub(super) fn end_request(&mut self, n: usize, request: Output) {
+        let now = self.moment(n);
+        let access = self.access(n);
+        let runner = &mut self.nodes[n].runner;
+        match request {
+            Output::Ping(server) => runner.sources.handle_ping(now, &server, reply_of(access)),
+            Output::Survey { server, .. } => {
+                let result = match access {
+                    Ok(()) => Ok(self.influxdb.catalog()),
+                    Err(Failure::Unreachable) => Err(SurveyError::Other),
+                    Err(error) => Err(SurveyError::Credentials(error.to_string())),
+                };
+                // The daemon lists its subscriptions at about the same times.
+                if access.is_ok() && self.settings.has_subscriptions() {
+                    runner.sources.set_subscribed(&server, [DBRP.clone()].into());
+                }
+                runner.sources.handle_survey(now, &server, result);
+            }
+            Output::Probe(probe) => {
+                let run = || at_once(probe.run(std::slice::from_ref(&self.influxdb))).ok();
+                let findings = access.ok().and_then(|()| run());
+                runner.sources.handle_probe(now.into(), &probe.dbrp, findings, &mut runner.log);
+                self.decided.add("probed", 1);
+            }
+            Output::Poll(mut poll) => {
+                let access = access.map_err(|error| PollError::Query(error.to_string()));
+                let result = access.and_then(|()| self.read_poll(n, &mut poll));
+                let runner = &mut self.nodes[n].runner;
+                runner.sources.handle_poll(now, poll.end(result, |_, _| true), &mut runner.log);
+                self.decided.add("polled", 1);
+                self.run_tasks(n);
+            }
+            Output::Notice(_) => unreachable!("a notice is no request"),
+        }
     }
 
-    /// Each request that ends tells its process whether InfluxDB is reachable.
-    fn note_result(&mut self, n: usize) {
-        let is_answered = self.reach_influxdb(n).is_some();
-        let now = self.moment(n).wall;
-        self.nodes[n].runner.pings.note_result(now, is_answered);
+    /// Passes the new points to the tasks.
+    fn read_poll(&mut self, n: usize, poll: &mut Poll) -> Result<(), PollError> {
+        let now = self.moment(n);
+        poll.note_database();
+        while let Some(found) = at_once(poll.next_part(&self.influxdb))? {
+            let node = &mut self.nodes[n];
+            let Some(found) = node.runner.sources.handle_found(now.wall, poll, found) else {
+                break;
+            };
+            let parts = [(Polled::Earlier, found.earlier), (Polled::Current, found.current)];
+            for (kind, points) in parts.into_iter().filter(|(_, points)| !points.is_empty()) {
+                let write = node.runner.log.add_polled(now.into(), &DBRP, kind);
+                for task in node.runner.tasks.values_mut() {
+                    let Some(points) = task.share(&points) else { continue };
+                    if node.inflow == Inflow::Dropped {
+                        task.replica.handle_dropped(now.into(), &node.runner.log);
+                    } else {
+                        task.replica.handle_points(Points { write, points, bytes: 0 });
+                    }
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Sends the query of a batch task.
+    pub(super) fn send_query(&mut self, n: usize, id: &Str, token: Token, statement: String) {
+        let task = self.task_mut(n, id);
+        let supply = Supply::Answer { copies: task.copies, token, statement };
+        let job = Job::Supply(id.clone(), task.start, supply);
+        self.later(n, self.query_time(n), job);
+    }
+
+    pub(super) fn answer_query(&mut self, n: usize, id: &Str, token: Token, statement: &str) {
+        let now = self.moment(n);
+        let access = self.access(n);
+        let answer = match access {
+            Ok(()) => Answer::Series(self.influxdb.sum_watts(id, statement)),
+            Err(error) => Answer::Failed(error.to_string()),
+        };
+        self.nodes[n].runner.sources.handle_reply(now, &SERVER.into(), reply_of(access));
+        self.task_mut(n, id).replica.handle_answer(now.into(), token, answer);
+        self.run_task(n, id);
     }
 
     /// Requests the next slice of a read.
@@ -73,89 +199,22 @@ impl World {
             self.say(|| format!("m{n} reads for task {id} from {from:.3?} to {until:.3?}"));
             self.decided.add("read", 1);
         }
-        self.note_result(n);
-        let influxdb = self.reach_influxdb(n);
-        let rest = influxdb.map(|influxdb| open.unwrap_or_else(|| influxdb.read(id, read)));
+        let rest = self.access(n).map(|()| open.unwrap_or_else(|| self.influxdb.read(id, read)));
         let task = self.task_mut(n, id);
         let slice = match rest {
-            None => Slice::Failed("InfluxDB does not answer".to_owned()),
-            Some(rest) if rest.is_empty() => Slice::End,
-            Some(mut rest) => {
-                let points = rest.drain(..SLICE_POINTS.min(rest.len())).collect();
+            Err(error) => Slice::Failed(error.to_string()),
+            Ok(rest) if rest.is_empty() => Slice::End,
+            Ok(mut rest) => {
+                let points: Vec<_> = rest.drain(..SLICE_POINTS.min(rest.len())).collect();
                 task.reading = Some((read, rest));
-                Slice::Points(points)
+                Slice::Points(task.share(&points).unwrap_or_default())
             }
         };
         task.replica.handle_slice(slice);
         self.run_task(n, id);
     }
+}
 
-    /// Starts a probe if one is due.
-    pub(super) fn probe(&mut self, n: usize) {
-        let now = self.moment(n);
-        let wall = since_start(now.wall.0);
-        let runner = &mut self.nodes[n].runner;
-        if runner.tasks.is_empty() || !self.settings.has_influxdb() {
-            runner.newest = wall;
-            runner.log.watch(now.into(), &[]);
-            return;
-        }
-
-        let (way, grace_period) = if self.settings.has_subscriptions() {
-            (WriteKind::Subscription, Duration::ZERO)
-        } else {
-            (WriteKind::Cluster, IN_BUFFER)
-        };
-        let due = runner.log.watch(now.into(), &[(DBRP.clone(), way)]);
-        if runner.is_probing || self.now < runner.next_probe {
-            return;
-        }
-        // A backlog ends the silence, but the newest points are still only in InfluxDB.
-        let is_backlog_arriving =
-            runner.backlog.as_mut().is_some_and(|backlog| std::mem::take(&mut backlog.is_arriving));
-        if due.is_empty() && !is_backlog_arriving {
-            return;
-        }
-
-        runner.is_probing = true;
-        let known = runner.newest;
-        let found = self.reach_influxdb(n).map(|influxdb| influxdb.newest(wall).unwrap_or(known));
-        // Newer points may only be on their way.
-        let wait =
-            if found > Some(known) { IN_TRANSIT.max(self.settings.spread) } else { Duration::ZERO };
-        let deadline = self.now + grace_period;
-        self.later(n, self.query_time(n) + wait, Job::Probed { found, deadline });
-    }
-
-    pub(super) fn handle_probed(&mut self, n: usize, found: Option<Duration>, deadline: Duration) {
-        self.note_result(n);
-        let now = self.moment(n).into();
-        let runner = &mut self.nodes[n].runner;
-        let is_gap_known = runner.backlog.is_some() || runner.log.is_broken(&DBRP);
-        let probe = match found {
-            None => Probe::Unreachable,
-            Some(time) if time <= runner.newest => Probe::Nothing,
-            Some(_) if self.now < deadline && !is_gap_known => {
-                self.later(n, IN_TRANSIT, Job::Probed { found, deadline });
-                return;
-            }
-            Some(time) => {
-                runner.newest = time;
-                if !self.settings.has_subscriptions() {
-                    runner.backlog = Some(Backlog { end: time, is_arriving: false });
-                }
-                Probe::Gap
-            }
-        };
-
-        if runner.backlog.is_some() {
-            runner.next_probe = self.now + DELAY_IN_BACKLOG;
-        }
-        runner.is_probing = false;
-        runner.log.handle_probe(now, &DBRP, probe);
-        self.decided.add("probed", 1);
-        if probe != Probe::Nothing {
-            self.say(|| format!("m{n} probes InfluxDB: {probe:?}"));
-        }
-    }
+fn at_once<T>(query: impl Future<Output = T>) -> T {
+    query.now_or_never().expect("the simulated InfluxDB answers at once")
 }

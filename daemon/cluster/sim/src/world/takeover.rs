@@ -18,7 +18,6 @@ use crate::runner::{Job, Supply, Unanswered};
 const POSSIBLE_DEADLINE: Duration = Duration::from_secs(1);
 
 /// A call for a page of the log, or for a state.
-#[derive(Debug)]
 pub(crate) struct DaemonCall {
     caller: usize,
     life: u64,
@@ -67,7 +66,7 @@ impl World {
             (Request::Compare(request), _) if is_authorized => {
                 let runner = &mut self.nodes[callee].runner;
                 let mut page = runner.log.serve(now.into(), request);
-                page.influxdb_up_for = runner.pings.up_for(now);
+                page.influxdb_up_for = runner.sources.up_for(now);
                 Job::Page(id, Some(page))
             }
             (Request::Compare(_), _) if is_removed => Job::Removal(id),
@@ -143,6 +142,13 @@ impl World {
                 self.supply_slice(n, id, read);
                 return;
             }
+            Supply::Answer { copies, token, statement } => {
+                // The token of an earlier state means nothing to the present one.
+                if copies == self.task_mut(n, id).copies {
+                    self.answer_query(n, id, token, &statement);
+                }
+                return;
+            }
             Supply::Response(unanswered) => {
                 if matches!(unanswered, Unanswered::Absent(_) | Unanswered::Failed(_)) {
                     self.nodes[n].runner.log.contact.compare_soon(now);
@@ -168,7 +174,8 @@ impl World {
     fn adopt(&mut self, n: usize, id: &Str, from: MemberId, copy: &TaskState) -> Option<State> {
         let now = self.moment(n);
         let node = &mut self.nodes[n];
-        node.runner.log.merge(now.into(), from, &copy.page, |_| self.settings.has_subscriptions());
+        let selects = |dbrp: &_| node.runner.sources.selects(dbrp);
+        node.runner.log.merge(now.into(), from, &copy.page, selects);
         let task = node.runner.tasks.get_mut(id)?;
         let is_starting = !task.replica.has_state();
         if node.is_upgraded && self.now < node.since + MEMORY {

@@ -2,27 +2,29 @@
 //!
 //! This does what `dataplane::runner` and `rules::tasks::placement` do in the daemon.
 
+use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use alert::{Event, EventState};
-use engine::{Effect, Outage, Plan, TaskInput};
-use member::{Input, Member, NextSource, TaskStarted};
+use engine::{Effect, Index, NodeRequest, Outage, Plan, TaskInput, TaskKey};
+use member::{Command, Input, Member, NextSource, TaskStarted};
 use model::{Str, Time};
 use rand::Rng as _;
 use replica::{COMPARE_INTERVAL, Output, Replica, State, Stop, TaskSpec};
 use rpc::SpecKey;
+use sources::Sources;
 
 use super::{Happening, World};
-use crate::fleet::{FLUSH_INTERVAL, Fleet};
+use crate::fleet::{FLUSH_INTERVAL, Fleet, Script};
 use crate::host::{COLLECT_INTERVAL, HOSTS};
 use crate::network::random_below;
 use crate::node::{since_start, true_time, until_multiple};
-use crate::pings::Pings;
 use crate::rules;
 use crate::runner::{Job, SimulatedTask, Supply};
 use crate::truth::Truth;
+use crate::write::Destination;
 
 /// The daemon waits this long before it follows a change of the placement.
 pub(crate) const PLACEMENT_DELAY: Duration = Duration::from_millis(100);
@@ -35,14 +37,14 @@ pub(crate) const SNAPSHOT_INTERVAL: Duration = Duration::from_mins(1);
 /// All tasks run within this time after they were defined. The writers begin after that.
 const START_TIME: Duration = Duration::from_secs(2);
 /// `[task] catch-up`.
-const CATCH_UP: model::Duration = model::Duration::from_secs(3600);
+pub(super) const CATCH_UP: model::Duration = model::Duration::from_secs(3600);
 /// The version of a task is also the key of its state.
 pub(super) const FIRST_VERSION: u64 = 1;
 
 /// The tasks of the cluster, and their input.
 pub(crate) struct Data {
-    /// The plan of each version, and when it was defined.
-    pub(super) plans: BTreeMap<u64, (Plan, Duration)>,
+    /// The plans of each version by task, and when they were defined.
+    pub(super) plans: BTreeMap<u64, (BTreeMap<Str, Plan>, Duration)>,
     pub(crate) tasks: Vec<Str>,
     pub(crate) fleet: Fleet,
     /// By task.
@@ -52,7 +54,7 @@ pub(crate) struct Data {
 /// What a task can read from its process.
 struct TaskWorld<'a> {
     member: &'a Member,
-    pings: &'a Pings,
+    sources: RefCell<&'a mut Sources>,
     now: Time,
 }
 
@@ -61,12 +63,12 @@ impl engine::World for TaskWorld<'_> {
         self.member.topics().stored(topic, id)
     }
 
-    fn outage(&self, _: &TaskInput, since: Time) -> Option<Outage> {
-        self.pings.outage(self.now, since)
+    fn outage(&self, input: &TaskInput, since: Time) -> Option<Outage> {
+        self.sources.borrow().outage(self.now, input, since)
     }
 
-    fn claim_outage_report(&self, _: &Str, id: &Str) -> bool {
-        self.pings.claim_report(id)
+    fn claim_outage_report(&self, audience: &Str, id: &Str) -> bool {
+        self.sources.borrow_mut().claim_report(audience, id)
     }
 }
 
@@ -74,21 +76,40 @@ impl World {
     /// Defines this many tasks for the cluster, and runs until the writers begin.
     pub(crate) fn define_tasks(&mut self, count: usize) {
         let tasks: Vec<Str> = (0..count).map(|n| format!("t{n}").into()).collect();
-        let first = self.now + START_TIME + until_multiple(self.now + START_TIME, COLLECT_INTERVAL);
-        let fleet =
-            Fleet::new(self.rng.next_u64(), &tasks, self.settings.destination.outputs(), first);
-        self.data = Some(Data {
-            plans: BTreeMap::new(),
-            tasks: tasks.clone(),
-            fleet,
-            truths: BTreeMap::new(),
-        });
+        self.create_fleet(tasks.clone());
         let define = self.next_version();
         for id in tasks {
             let task = rules::start(&self.task_spec(0, &id, FIRST_VERSION));
             let inline = task.handlers().into_iter().next().map(|(topic, _)| topic);
             self.data_mut().truths.insert(id.clone(), Truth::new(id, inline));
         }
+        self.start_tasks(define);
+    }
+
+    /// Like [`Self::define_tasks`], with other rules and data. The caller has to judge the alerts.
+    pub(crate) fn define_scripted_tasks(&mut self, plans: BTreeMap<Str, Plan>, script: Script) {
+        self.create_fleet(plans.keys().cloned().collect());
+        self.data_mut().fleet.script = Some(script);
+        let define = self.add_version(plans);
+        self.start_tasks(define);
+    }
+
+    /// The time of the first collection, for tasks that are defined now.
+    fn first_collection(&self) -> Duration {
+        self.now + START_TIME + until_multiple(self.now + START_TIME, COLLECT_INTERVAL)
+    }
+
+    fn create_fleet(&mut self, tasks: Vec<Str>) {
+        let outputs = self.settings.destination.outputs();
+        let mut fleet = Fleet::new(self.rng.next_u64(), &tasks, outputs, self.first_collection());
+        if self.settings.destination == Destination::Polled {
+            fleet.max_errors = 1;
+        }
+        self.data = Some(Data { plans: BTreeMap::new(), tasks, fleet, truths: BTreeMap::new() });
+    }
+
+    fn start_tasks(&mut self, define: Command) {
+        let first = self.first_collection();
         for host in 0..HOSTS {
             let phase = random_below(&mut self.rng, FLUSH_INTERVAL.start);
             self.agenda.add(first + phase, Happening::Flush(host));
@@ -113,8 +134,7 @@ impl World {
             let phase = random_below(&mut self.rng, COMPARE_INTERVAL);
             self.later(n, phase, Job::Compare);
             self.later(n, SNAPSHOT_INTERVAL, Job::Save);
-            self.ping(n);
-            self.probe(n);
+            self.start_sources(n);
             self.work(n, Job::Place { repeats: true });
         }
     }
@@ -142,9 +162,8 @@ impl World {
             Job::CompareLevels(levels) => self.compare_levels(n, &levels),
             Job::Page(from, page) => self.handle_page(n, from, page),
             Job::Removal(from) => self.handle_removal(n, from),
-            Job::Probed { found, deadline } => self.handle_probed(n, found, deadline),
-            Job::Ping => self.ping(n),
-            Job::Pinged => self.handle_pinged(n),
+            Job::TickSources => self.tick_sources(n),
+            Job::Request(request) => self.end_request(n, *request),
             Job::Place { repeats } => {
                 if repeats {
                     self.later(n, PLACEMENT_INTERVAL, job);
@@ -219,13 +238,15 @@ impl World {
 
     pub(super) fn task_spec(&self, n: usize, id: &Str, version: u64) -> Arc<TaskSpec> {
         let data = self.data.as_ref().expect("tasks are defined");
-        let (plan, defined) = data.plans[&version].clone();
+        let (plans, defined) = &data.plans[&version];
+        let (plan, defined) = (plans[id].clone(), *defined);
         let has_run = version > FIRST_VERSION || defined + START_TIME < self.now;
-        let settings = rules::settings(id, has_run);
+        let catch_up = if self.settings.has_influxdb() { CATCH_UP } else { model::Duration(0) };
+        let settings = rules::settings(id, has_run, catch_up);
         Arc::new(TaskSpec {
             key: version,
             peer_timeout: self.settings.delay,
-            catch_up: if self.settings.has_influxdb() { CATCH_UP } else { model::Duration(0) },
+            catch_up,
             enabled: true_time(defined),
             ..TaskSpec::new(plan, settings, self.nodes[n].id)
         })
@@ -241,6 +262,8 @@ impl World {
         let is_alone = matches!(member.next_source(&id, &[]), NextSource::Nobody)
             && !log.contact.is_answered();
         let is_boot = node.since == self.now;
+        let mut index = Index::default();
+        index.insert(TaskKey(0), &spec.settings.dbrps, &spec.plan.wanted());
         let task = rules::start(&spec);
         let inline: BTreeMap<_, _> = task.handlers().into_iter().collect();
         let now = self.moment(n);
@@ -262,6 +285,8 @@ impl World {
         let running = SimulatedTask {
             replica,
             start: self.number,
+            copies: 0,
+            measurements: index.measurements(&rules::DBRP),
             wake: None,
             handlers: inline.values().flatten().map(|spec| spec.id.as_str().into()).collect(),
             is_boot,
@@ -299,7 +324,8 @@ impl World {
         let now = self.moment(n);
         let node = &mut self.nodes[n];
         let Some(member) = &node.member else { return };
-        let world = TaskWorld { member, pings: &node.runner.pings, now: now.wall };
+        let world =
+            TaskWorld { member, sources: RefCell::new(&mut node.runner.sources), now: now.wall };
         for task in node.runner.tasks.values_mut() {
             task.replica.check(now.into(), &node.runner.log);
             task.replica.compare_levels(now, levels, &world);
@@ -319,7 +345,11 @@ impl World {
             let Some(member) = &node.member else { return };
             let Some(task) = node.runner.tasks.get_mut(id) else { return };
             task.replica.check(now.into(), &node.runner.log);
-            let world = TaskWorld { member, pings: &node.runner.pings, now: now.wall };
+            let world = TaskWorld {
+                member,
+                sources: RefCell::new(&mut node.runner.sources),
+                now: now.wall,
+            };
             let has_stepped = task.replica.step(now, usize::MAX, &world);
             let outputs: Vec<_> = std::iter::from_fn(|| task.replica.poll_output()).collect();
             let wake = task
@@ -357,6 +387,9 @@ impl World {
             Output::Effect(Effect::Log { node, entry, .. }) => {
                 self.say(|| format!("m{n}: {task}/{node}: {entry}"));
             }
+            Output::Effect(Effect::Request { token, request: NodeRequest::Query(query) }) => {
+                self.send_query(n, task, token, query.statement);
+            }
             Output::Effect(other) => unreachable!("the script has no effect like {other:?}"),
             Output::Tell(input) => self.input(n, input),
             Output::Ask(ask) => self.ask(n, start, ask),
@@ -364,22 +397,26 @@ impl World {
                 self.later(n, Duration::ZERO, Job::Supply(task.clone(), start, Supply::Load));
             }
             Output::Read(read) => self.request_slice(n, task, read),
-            Output::StartPolling => unreachable!("simulated members do not poll"),
+            Output::StartPolling => self.nodes[n].runner.log.start_polling(&rules::DBRP),
             Output::Probe => {
                 self.nodes[n].runner.log.request_probe(std::slice::from_ref(&rules::DBRP));
             }
             Output::Gap(gap) => {
                 let from = since_start(gap.from.0);
                 let until = since_start(gap.until.0);
-                self.say(|| {
-                    format!("task {task} on m{n} lacks {from:.3?} to {until:.3?}: {}", gap.why)
-                });
+                let line =
+                    format!("task {task} on m{n} lacks {from:.3?} to {until:.3?}: {}", gap.why);
+                self.say(|| line.clone());
+                self.observed.gaps.push(line);
             }
             Output::FellBehind(cause) => {
                 self.say(|| format!("task {task} is behind on m{n}: {cause}"));
                 self.decided.add("behind", 1);
             }
-            Output::Copied => self.decided.add("copied", 1),
+            Output::Copied => {
+                self.task_mut(n, task).copies += 1;
+                self.decided.add("copied", 1);
+            }
         }
     }
 }

@@ -4,13 +4,15 @@
 
 use std::time::Duration;
 
-use member::{Callee, Input};
+use member::{Callee, Input, Now};
+use model::Str;
+use model::line_protocol::{self, Precision, Selection};
 use replica::{COMPARE_INTERVAL, Instant, Peer, Points};
-use rpc::{LogPage, Request, WriteKind};
+use rpc::{LogPage, Request};
 
 use super::World;
 use crate::rules::DBRP;
-use crate::runner::Job;
+use crate::runner::{Job, Runner};
 use crate::write::{Inflow, Write};
 
 /// Workers wake up within this time, once for all comparisons that have ended meanwhile.
@@ -20,12 +22,11 @@ impl World {
     /// Logs a write and passes it to the tasks.
     pub(super) fn ingest(&mut self, n: usize, write: &Write) {
         self.observed.beats.note_batch(self.now, &write.batch);
-        let now = Instant::from(self.moment(n));
+        let clocks = self.moment(n);
+        let now = Instant::from(clocks);
         let node = &mut self.nodes[n];
-        let times = write.batch.collections.iter().map(|collection| collection.time);
-        node.runner.note_newest(times.max().unwrap_or_default());
-        if write.kind == WriteKind::Cluster {
-            node.runner.pings.note_write(node.wall(self.now));
+        if self.settings.has_influxdb() {
+            note_write(&mut node.runner, clocks, write);
         }
 
         if node.runner.tasks.is_empty() && !node.runner.log.is_shared(std::slice::from_ref(&DBRP)) {
@@ -34,10 +35,10 @@ impl World {
         let logged = node.runner.log.add(now, &DBRP, write.kind, write.batch.fingerprint);
         let is_dropped = node.inflow == Inflow::Dropped;
         for (id, task) in &mut node.runner.tasks {
+            let Some(points) = task.share(&write.batch.points(id)) else { continue };
             if is_dropped {
                 task.replica.handle_dropped(now, &node.runner.log);
             } else {
-                let points = write.batch.points(id);
                 task.replica.handle_points(Points { write: logged, points, bytes: 0 });
             }
         }
@@ -64,7 +65,6 @@ impl World {
             let deadline = self.nodes[n].runner.log.contact.deadline();
             self.call_daemon(n, other, request, deadline, Job::Page(id, None));
         }
-        self.probe(n);
         self.later(n, COMPARE_INTERVAL, Job::Compare);
         self.compared(n);
     }
@@ -73,9 +73,12 @@ impl World {
         let now = self.moment(n);
         let runner = &mut self.nodes[n].runner;
         if let Some(page) = &page {
-            runner.pings.note_up_elsewhere(now.wall, page.influxdb_up_for);
+            runner.sources.handle_up_elsewhere(now.wall, page.influxdb_up_for);
         }
-        runner.log.handle_page(now.into(), from, page, |_| self.settings.has_subscriptions());
+        runner.log.handle_page(now.into(), from, page, |dbrp| runner.sources.selects(dbrp));
+        if runner.log.contact.is_outnumbered() {
+            runner.log.poll_forwarded();
+        }
         self.compared(n);
     }
 
@@ -109,4 +112,21 @@ impl World {
             self.later(n, WAKE_TIME, Job::Check);
         }
     }
+}
+
+/// Tells the sources of a process about a write.
+fn note_write(runner: &mut Runner, now: Now, write: &Write) {
+    let (database, policy) = &*DBRP;
+    let Selection { measurements, points, .. } = line_protocol::select(
+        write.batch.body().as_bytes(),
+        now.wall,
+        Precision::default(),
+        &mut runner.interner,
+        database,
+        policy,
+        &|_: &Str| true,
+    );
+    runner.sources.handle_write(now, &DBRP, write.kind, &measurements, &points);
+    let counts = measurements.iter().map(|measurement| (&measurement.name, measurement.lines));
+    runner.sources.count_write(now.into(), &DBRP, !runner.tasks.is_empty(), counts);
 }
