@@ -126,7 +126,11 @@ async fn start_parts(
     let (rpc_stop, rpc) = serve_rpc(&app, &problems, sockets.rpc);
     let member = &app.member;
     let seeds = config.cluster.seeds.clone();
-    let sources = SourcesDriver { influxdbs: app.influxdbs.clone(), ingest: app.ingest.clone() };
+    let sources = SourcesDriver {
+        influxdbs: app.influxdbs.clone(),
+        ingest: app.ingest.clone(),
+        recheck_tasks: recheck_tasks(&app),
+    };
     let mut background = vec![
         tokio::spawn(MemberNotices { app: app.clone() }.run(notice_inbox, stopped_sender)),
         tokio::spawn(cluster::gossip_udp::receive(sockets.udp, member.clone())),
@@ -166,14 +170,18 @@ async fn start_parts(
 }
 
 fn comparison(app: &App) -> Comparison {
-    let workers = app.runner.workers.clone();
     Comparison {
         log: app.ingest.write_log.clone(),
         member: app.member.clone(),
         caller: app.dialer.caller.clone(),
         sources: app.ingest.sources.clone(),
-        recheck_tasks: Box::new(move || workers.iter().for_each(|worker| worker.give(Job::Check))),
+        recheck_tasks: recheck_tasks(app),
     }
+}
+
+fn recheck_tasks(app: &App) -> Box<dyn Fn() + Send + Sync> {
+    let workers = app.runner.workers.clone();
+    Box::new(move || workers.iter().for_each(|worker| worker.give(Job::Check)))
 }
 
 /// Creates the InfluxDB clients and starts syncing subscriptions.

@@ -51,6 +51,13 @@ pub struct Gap {
     pub why: String,
 }
 
+impl Gap {
+    /// The part of a gap that is too old to be read.
+    pub(crate) fn too_old(from: Time, until: Time) -> Self {
+        Self { from, until, why: "it is longer ago than [task] catch-up".to_owned() }
+    }
+}
+
 enum Stage {
     /// A second task gets the history, because nodes that have kept their state must not get those
     /// points again.
@@ -127,8 +134,9 @@ impl CatchUp {
         let present = state.missed.map_or(state.began, |missed| missed.clock);
         let lookback = state.task.limited_lookback(spec.usual_history());
         if lookback.0 > 0
-            && let Ok(past) = spec.start()
+            && let Ok(mut past) = spec.start()
         {
+            past.handle_outage(now, state.task.outage(), false);
             // A measurement that lags has its history earlier. One read covers all measurements,
             // and `arrival` picks the part of each.
             let from = present.minus(lookback);
@@ -155,8 +163,7 @@ impl CatchUp {
         let earliest = now.minus(spec.catch_up);
         if missed.since < earliest {
             if missed.was_down() {
-                let why = "it is longer ago than [task] catch-up".to_owned();
-                gaps.push(Gap { from: missed.since, until: earliest, why });
+                gaps.push(Gap::too_old(missed.since, earliest));
             }
             state.task.skip(missed.origin, missed.clock, earliest);
             missed.since = earliest;

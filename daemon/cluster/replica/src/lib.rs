@@ -29,7 +29,7 @@ pub use contact::{Clearance, Contact, Peer};
 pub use inbox::Points;
 pub use lag::{Cause, Lag};
 pub use member::Instant;
-pub use replica::{Output, Replica, StateOffer, Stop};
+pub use replica::{Output, Replica, SourceStatus, StateOffer, Stop};
 pub use state::{State, StoredSnapshot, TaskSpec};
 pub use state_search::{Ask, Response};
 pub use timing::{COMPARE_INTERVAL, MAX_WAIT, RETENTION};

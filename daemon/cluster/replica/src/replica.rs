@@ -6,26 +6,28 @@ mod levels;
 mod phase;
 mod polled_points;
 mod serve_state;
+mod source;
 mod step;
 
 use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
-use engine::{Answer, ClockStep, Effect, FromAgent, Snapshot, Task, Token, World};
+use engine::{Answer, ClockStep, Effect, FromAgent, Snapshot, Task, TaskInput, Token, World};
 use member::{Input, Now};
 use model::{Str, Time};
 use rpc::TaskProgress;
 
 use self::phase::{Event, Phase};
 pub use self::serve_state::StateOffer;
+pub use self::source::SourceStatus;
 use crate::catch_up::{CatchUp, Gap, Read};
 use crate::contact::Stall;
 use crate::inbox::{Inbox, Points};
 use crate::lag::{Cause, Lag};
 use crate::state::{State, TaskSpec};
 use crate::state_search::{Ask, Response, Search};
-use crate::timing::ARRIVAL_TIME;
+use crate::timing::{ARRIVAL_TIME, COMPARE_INTERVAL};
 use crate::write_log::{PollProgress, Trust};
 use crate::{Instant, WriteLog};
 
@@ -66,12 +68,14 @@ pub enum Output {
 
 /// A task on one member, as a state machine without I/O.
 ///
-/// After any input, and at [`Replica::poll_timeout`]: call [`Replica::check`], then
-/// [`Replica::step`] until it returns false, and carry out all of [`Replica::poll_output`] after
-/// each. Also do so whenever [`WriteLog::needs_checks`], and once after that. Unless the task is
-/// running, its points, timeouts and responses wait.
+/// After any input, and at [`Replica::poll_timeout`]: call [`Replica::handle_status`] and
+/// [`Replica::check`], then [`Replica::step`] until it returns false, and carry out all of
+/// [`Replica::poll_output`] after each. Also do so when an outage begins or ends, whenever
+/// [`WriteLog::needs_checks`], and once after that. Unless the task is running, its points,
+/// timeouts and responses wait.
 pub struct Replica {
     spec: Arc<TaskSpec>,
+    input: TaskInput,
     state: State,
     phase: Phase,
     inbox: Inbox,
@@ -88,9 +92,9 @@ pub struct Replica {
     polls: Option<PollProgress>,
     /// The [`Trust::deadman`] for which the task has last asked for a probe.
     probe_requested: Instant,
-    /// The end of an outage of InfluxDB that the state does not account for yet. It is
-    /// [`Instant::NEVER`] while the outage lasts.
-    outage_until: Option<Instant>,
+    /// When InfluxDB will have been answering for long enough that all writers have delivered their
+    /// buffers. `None` while the task can't read from it.
+    writers_back: Option<Instant>,
     /// The task's own time. It has handled the writes and timers until then, and none after.
     clock: Now,
     /// A stall that `clock` has yet to pass, and during which no other member ran. So nobody knows
@@ -111,9 +115,10 @@ impl Replica {
     /// Starts a task that goes on at once, because no other member can have a better state than the
     /// `stored` one.
     pub fn running(spec: Arc<TaskSpec>, task: Task, stored: Option<State>, now: Now) -> Self {
+        let is_blank = stored.is_none();
         let state = stored.unwrap_or_else(|| State::empty(task, now.wall));
         let mut replica = Self::new(spec, state, Phase::Loading, now);
-        replica.transition(Event::Loaded(now));
+        replica.transition(Event::Loaded { now, is_blank });
         // The member does not know of the task yet, so it needs no report of its progress.
         replica.outputs.retain(|output| matches!(output, Output::StartPolling));
         replica.outputs.shrink_to_fit();
@@ -142,6 +147,7 @@ impl Replica {
 
     fn new(spec: Arc<TaskSpec>, state: State, phase: Phase, now: Now) -> Self {
         let mut replica = Self {
+            input: spec.plan.input(&spec.settings),
             spec,
             state,
             phase,
@@ -152,7 +158,7 @@ impl Replica {
             trust: Trust::FULL,
             polls: None,
             probe_requested: Instant::START,
-            outage_until: None,
+            writers_back: Some(Instant::START),
             unwitnessed_stall: None,
             clock: now,
             loaded: None,
@@ -203,6 +209,7 @@ impl Replica {
     /// True if [`Replica::step`] has work to do, now or once the task may go on.
     pub fn has_input(&self) -> bool {
         let is_busy = match &self.phase {
+            Phase::CatchingUp(phase) if phase.waiting_since.is_some() => false,
             Phase::CatchingUp(phase) => phase.stage.as_ref().is_none_or(CatchUp::is_busy),
             Phase::Stopping(Stop::Remove) => true,
             _ => false,
@@ -304,11 +311,12 @@ impl Replica {
     /// Handles the outcome of an [`Output::Load`].
     pub fn handle_loaded(&mut self, now: Now, stored: Option<State>) {
         if matches!(self.phase, Phase::Loading) {
+            let is_blank = stored.is_none();
             if let Some(state) = stored {
                 self.state = state;
             }
             self.loaded = Some(now.into());
-            self.transition(Event::Loaded(now));
+            self.transition(Event::Loaded { now, is_blank });
         }
     }
 
@@ -335,7 +343,13 @@ impl Replica {
     pub fn poll_timeout(&self, now: Now) -> Option<Instant> {
         match &self.phase {
             Phase::Starting { search, .. } | Phase::Behind { search, .. } => search.next,
-            Phase::CatchingUp(phase) => Some(phase.deadline),
+            Phase::CatchingUp(phase) => Some(match phase.waiting_since {
+                Some(since) => {
+                    let again = Instant::from(now).next_multiple(COMPARE_INTERVAL);
+                    self.ready_to_read(since).min(again)
+                }
+                None => phase.deadline,
+            }),
             _ => self.next_timeout(now),
         }
     }

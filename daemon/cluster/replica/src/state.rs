@@ -72,6 +72,11 @@ impl TaskSpec {
         model::Duration(self.catch_up.0.saturating_add(READ_OVERLAP.0))
     }
 
+    /// See [`Plan::writer_delay`].
+    pub(crate) fn writer_delay(&self) -> model::Duration {
+        self.plan.writer_delay(&self.settings)
+    }
+
     pub(crate) fn is_batch(&self) -> bool {
         self.plan.task_type() == tick::TaskType::Batch
     }
@@ -175,7 +180,13 @@ impl State {
         gap_end
     }
 
-    /// Notes that the task has missed points. Returns false if InfluxDB does not have them.
+    /// See [`Task::watermark`]. A batch task keeps track of its missed queries itself.
+    pub(crate) fn watermark(&self, spec: &TaskSpec, clock: Time) -> Time {
+        if spec.is_batch() { clock } else { self.task.watermark(clock, spec.writer_delay()) }
+    }
+
+    /// Notes that the task has missed the points since that time, and all past its watermark.
+    /// Returns false if InfluxDB does not have them.
     pub(crate) fn miss(
         &mut self,
         spec: &TaskSpec,
@@ -186,6 +197,7 @@ impl State {
         let is_stored = spec.catch_up.0 > 0 && !self.task.seen.is_fed_directly;
         if is_stored {
             let enabled = spec.enabled;
+            let since = self.watermark(spec, since);
             let from =
                 self.task.seen.read_from(since).max(since.min(enabled).minus(USUAL_LATENESS));
             self.missed.get_or_insert(Missed { since, from, clock, origin, enabled });

@@ -43,8 +43,8 @@ pub(crate) const MAX_PROBE_INTERVAL: Duration = Duration::from_mins(1);
 /// In a gap, probes find newer points within this time, unless the writers have stopped. Telegraf
 /// collects every 10 s by default.
 pub(crate) const NEXT_READ: Duration = Duration::from_secs(15);
-/// A failed probe begins a new outage only if none has failed for this long.
-pub(crate) const OUTAGE_SPACING: Duration = Duration::from_secs(70);
+/// After a restart, live points wait no longer than this for the other writers to return.
+pub(crate) const MAX_WAIT_FOR_WRITERS: Duration = Duration::from_mins(1);
 /// Live points wait no longer than this for the points of a gap.
 pub(crate) const GAP_BUDGET: Duration = Duration::from_secs(20);
 /// Live points wait no longer than this for the history of new nodes, which cannot alert without
@@ -65,10 +65,6 @@ const _: () = {
         MAX_COPY_BACK_OFF.as_millis() + MAX_WAIT.as_millis() + STALL_EXTRA_WAIT.as_millis()
             < RETENTION.as_millis(),
         "the log must still know the writes that have waited for a copy"
-    );
-    assert!(
-        MAX_PROBE_INTERVAL.as_millis() < OUTAGE_SPACING.as_millis(),
-        "the next probe must not begin a new outage"
     );
     assert!(
         GAP_BUDGET.as_millis() < MAX_WAIT.as_millis(),

@@ -6,7 +6,6 @@
 //! input to the parts it concerns.
 
 mod gaps_of_all_members;
-mod outage;
 mod overdue_writes;
 mod own;
 mod polling;
@@ -405,12 +404,6 @@ impl WriteLog {
     /// When the last gap in these databases began.
     pub(crate) fn gap_began(&self, dbrps: &[Dbrp]) -> Option<Instant> {
         self.watches(dbrps).filter_map(|watch| watch.gap_began).max()
-    }
-
-    /// When the last outage of these databases ended, or [`Instant::NEVER`] while one lasts.
-    pub(crate) fn outage_until(&self, dbrps: &[Dbrp]) -> Option<Instant> {
-        let poll_outage_ends = self.pollings(dbrps).filter_map(|polling| polling.outage.until);
-        self.watches(dbrps).filter_map(|watch| watch.outage.until).chain(poll_outage_ends).max()
     }
 
     pub(crate) fn trust(&self, dbrps: &[Dbrp]) -> Trust {

@@ -3,7 +3,8 @@
 //! A live point counts when it arrives, a repeat counts again, and a point that is read from
 //! InfluxDB counts at its own time. So the data does not decide every interval:
 //!
-//! - A point may count at any moment from its own time to its last arrival.
+//! - A point may count at any moment from its own time to its last arrival. For a member that
+//!   polls, a late point arrives when that member finds it.
 //! - CRITICAL is false for an interval that holds both the time of a point and its first arrival at
 //!   InfluxDB or any member.
 //! - CRITICAL is due for an interval in which no point can lie, unless the task was down or
@@ -25,9 +26,8 @@ use crate::rules::DEADMAN_INTERVAL;
 
 /// A task is down if no process has run it for longer than this.
 const MIN_DOWNTIME: Duration = Duration::from_secs(1);
-/// After a downtime, the first count is only a baseline. After an outage of InfluxDB, writers get
-/// two intervals to return (faults.md).
-const RESUMPTION: Duration = DEADMAN_INTERVAL.saturating_mul(2);
+/// After a downtime or an outage of InfluxDB, writers get the lateness to return (faults.md).
+const RESUMPTION: Duration = Duration::from_secs(30);
 /// The beginning of the id with which a `deadman` reports an outage of InfluxDB.
 const OUTAGE_ID: &str = "InfluxDB:";
 
@@ -37,6 +37,8 @@ pub(crate) struct Beats {
     tasks: BTreeMap<Str, TaskBeats>,
     /// The times in which an outage of InfluxDB has suspended all of them.
     suspensions: Vec<Range<Duration>>,
+    /// When the polls of some member have failed. Its `deadman` may report that.
+    failed_polls: Vec<Duration>,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -80,6 +82,10 @@ impl Beats {
         task.last_run = now;
     }
 
+    pub(crate) fn note_failed_poll(&mut self, now: Duration) {
+        self.failed_polls.push(now);
+    }
+
     pub(crate) fn suspend(&mut self, times: Range<Duration>) {
         self.suspensions.push(times);
     }
@@ -102,7 +108,8 @@ impl Beats {
     pub(crate) fn level(&self, id: &str, end: Duration) -> Option<Level> {
         if id.starts_with(OUTAGE_ID) {
             let is_suspended = self.suspensions.iter().any(|times| interrupts(times, end));
-            return (!is_suspended).then_some(Level::Ok);
+            let has_failed = self.failed_polls.iter().any(|at| at.abs_diff(end) < RESUMPTION);
+            return (!is_suspended && !has_failed).then_some(Level::Ok);
         }
 
         let start = end.saturating_sub(DEADMAN_INTERVAL);

@@ -36,7 +36,11 @@ impl InfluxDb {
         }
     }
 
+    /// The first writer creates the database.
     pub(crate) fn catalog(&self) -> Catalog {
+        if self.series.is_empty() {
+            return Catalog::new();
+        }
         let (database, policy) = &*DBRP;
         let measurements = self.series.keys().map(|(name, ..)| name.to_string()).collect();
         let contents = Contents { policies: [policy.to_string()].into(), measurements };

@@ -59,6 +59,8 @@ pub enum PollError {
     TooLarge,
     #[error("polls take over 10s, and deadman alerts are on hold while they take over 30s")]
     TooSlow,
+    #[error("this member's clock was set back, to before points that it has already read")]
+    ClockBehind,
 }
 
 pub(crate) type Pushes = FxHashMap<SeriesKey, Push>;
@@ -133,6 +135,12 @@ impl Cursor {
         wanted: BTreeSet<Option<Str>>,
         now: Time,
     ) -> Result<(), PollError> {
+        // No new point would be found, and every host would seem silent.
+        let newest = self.measurements.values().filter_map(Measurement::newest).max();
+        if newest.is_some_and(|newest| now.plus(POLL_INTERVAL) < newest) {
+            return Err(PollError::ClockBehind);
+        }
+
         self.now = now;
         self.last_part = None;
         self.measurements.retain(|name, _| wanted.contains(name));

@@ -18,8 +18,10 @@ const LAST_WRITES: model::Duration = model::Duration::from_secs(5);
 /// What the result of a request says about whether InfluxDB is up.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Reply {
-    /// InfluxDB answered, even if only with an error.
+    /// InfluxDB answered, even if only with an error about the request.
     Answered,
+    /// InfluxDB rejected the credentials, with this error.
+    Rejected(Str),
     /// The request timed out, with this error.
     TimedOut(Str),
     /// The connection failed, or a proxy answered with 502 to 504, with this error.
@@ -54,12 +56,15 @@ pub(crate) struct Server {
     pub(crate) outage: Option<Outage>,
     /// When to ping. [`Instant::NEVER`] while a ping is in flight.
     pub(crate) next_ping: Instant,
-    /// The databases that were written to during the latest outage. Until another request fails,
-    /// that may only show that InfluxDB is back.
-    written: BTreeSet<Dbrp>,
-    /// The databases whose writes kept arriving during the latest outage, and so don't pass through
-    /// this InfluxDB.
-    pub(crate) bypassing: BTreeSet<Dbrp>,
+    /// Since when it has been answering this process.
+    pub(crate) answering_since: Option<Instant>,
+    /// The latest time in which it rejected the credentials. That affects only queries.
+    pub(crate) lockout: Option<Outage>,
+    /// The first write to each database during the latest outage. Until another request fails, it
+    /// may only show that InfluxDB is back.
+    resumed: BTreeMap<Dbrp, Time>,
+    /// When a request last failed.
+    last_failure: Time,
     /// The subscriptions over HTTP that this member is configured to have.
     pub(crate) selection: Option<Selection>,
     /// The subscriptions that this member has, over any protocol. `None` until they were listed.
@@ -77,23 +82,24 @@ impl Server {
     }
 
     /// Records that a request got an answer. Returns true if that ends an outage.
-    pub(crate) fn handle_answer(&mut self, now: Time) -> bool {
+    pub(crate) fn handle_answer(&mut self, now: Now) -> bool {
+        self.answering_since.get_or_insert(now.into());
         let Some(outage) = self.outage.as_mut().filter(|outage| outage.end.is_none()) else {
             return false;
         };
-        outage.end = Some(now);
+        outage.end = Some(now.wall);
         true
     }
 
     /// Records that a request got no answer. Returns true if that begins an outage.
     pub(crate) fn handle_failure(&mut self, now: Time, why: &Str) -> bool {
+        self.answering_since = None;
+        self.last_failure = now;
         if self.ongoing_outage().is_some() {
-            self.bypassing.append(&mut self.written);
             return false;
         }
         self.outage = Some(Outage::begin(now, why.clone()));
-        self.written.clear();
-        self.bypassing.clear();
+        self.resumed.clear();
         true
     }
 
@@ -102,10 +108,32 @@ impl Server {
         self.next_ping = Instant::from(now) + interval;
     }
 
-    /// Records the time of a write to a database that has no subscription.
+    /// Records the time of a write.
     pub(crate) fn handle_write(&mut self, dbrp: &Dbrp, arrived: Time) {
         if self.ongoing_outage().is_some_and(|outage| outage.since.plus(LAST_WRITES) < arrived) {
-            self.written.insert(dbrp.clone());
+            self.resumed.entry(dbrp.clone()).or_insert(arrived);
+        }
+    }
+
+    /// The latest outage, as it affects the writes to a database.
+    pub(crate) fn outage_of(&self, dbrp: &Dbrp, is_subscribed: bool) -> Option<Outage> {
+        let mut outage = self.outage.clone()?;
+        outage.resumed = self.resumed.get(dbrp).copied();
+
+        // Pushes that arrive while InfluxDB is still down have never depended on it.
+        if let Some(resumed) =
+            outage.resumed.filter(|at| !is_subscribed && *at <= self.last_failure)
+        {
+            outage.reached_elsewhere = resumed;
+            outage.end = Some(resumed);
+        }
+        Some(outage)
+    }
+
+    /// Records that InfluxDB has rejected the credentials.
+    pub(crate) fn begin_lockout(&mut self, now: Time, why: Str) {
+        if self.lockout.as_ref().is_none_or(|lockout| lockout.end.is_some()) {
+            self.lockout = Some(Outage::begin(now, why));
         }
     }
 

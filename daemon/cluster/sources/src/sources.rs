@@ -41,6 +41,8 @@ pub enum Output {
     Probe(Probe),
     /// Run the poll, and call [`Sources::handle_poll`].
     Poll(Box<Poll>),
+    /// An outage has begun or ended, so pass each task its [`Sources::status`], even if it is idle.
+    CheckTasks,
     Notice(Notice),
 }
 
@@ -71,6 +73,8 @@ struct Database {
     measurements: BTreeSet<Option<Str>>,
     /// When tasks began to read it. Older points are not missing.
     wanted_since: Time,
+    /// The value of [`Sources::servers_of`] at the last tick.
+    servers: Vec<Str>,
     probing: Probing,
     polling: Option<Polling>,
 }
@@ -95,6 +99,10 @@ pub struct Sources {
     reporters: BTreeMap<Str, Str>,
     /// This member is short of CPU, so a timeout says nothing about InfluxDB.
     is_member_slow: bool,
+    /// The [`Sources::up_for`] of the member that has had the longest, and when it was reported.
+    up_elsewhere: Option<(Instant, Duration)>,
+    /// The start and end of the outages that tasks were last told to look at.
+    announced: Vec<(Time, Option<Time>)>,
     last_tick: Option<Time>,
     outputs: VecDeque<Output>,
 }
@@ -124,8 +132,9 @@ impl Sources {
 
         self.start_pings(now);
         self.start_survey(now);
+        self.note_writes(now, log);
+        self.announce_outages(now);
         if let Some(limits) = self.limits {
-            self.note_bypasses(now, log);
             self.update_polling(now, limits, log);
             self.update_probes(now, log);
         }
@@ -134,13 +143,16 @@ impl Sources {
     fn set_wanted(&mut self, wanted: Wanted, since: Time) {
         self.databases.retain(|dbrp, _| wanted.contains_key(dbrp));
         for (dbrp, measurements) in wanted {
+            let servers = self.servers_of(&dbrp);
             let database = self.databases.entry(dbrp).or_insert_with(|| Database {
                 measurements: BTreeSet::new(),
                 wanted_since: since,
+                servers: Vec::new(),
                 probing: Probing::default(),
                 polling: None,
             });
             database.measurements = measurements;
+            database.servers = servers;
         }
     }
 

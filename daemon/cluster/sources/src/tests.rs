@@ -36,7 +36,7 @@ fn fail(sources: &mut Sources, second: u64, server: &str) {
 /// The start and the end of the latest outage of a database, in seconds.
 fn outage(sources: &Sources, database: &str) -> Option<(i64, Option<i64>)> {
     let input = TaskInput::Writes([dbrp(database)].into());
-    let outage = sources.outage(at(1000).wall, &input, Time(0))?;
+    let outage = sources.status(at(1000), &input).outage?;
     let seconds = |time: Time| time.0 / 1_000_000_000;
     Some((seconds(outage.since), outage.end.map(seconds)))
 }
@@ -67,7 +67,7 @@ fn writes_that_arrive_in_the_middle_of_an_outage_do_not_pass_through_influxdb() 
         if fails_again {
             fail(&mut sources, 10, "main");
         }
-        assert_eq!(outage(&sources, "d").is_some(), is_affected, "write at {second}s");
+        assert_eq!(outage(&sources, "d") == Some((1, None)), is_affected, "write at {second}s");
     }
 }
 

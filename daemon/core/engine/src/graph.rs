@@ -79,6 +79,8 @@ pub(crate) struct Context {
     pub(crate) effects: VecDeque<Effect>,
     pub(crate) dropped: Option<Box<Dropped>>,
     pub(crate) split: SplitPoints,
+    /// See [`crate::Task::outage`].
+    pub(crate) outage: Option<Box<crate::Outage>>,
     /// Set only in the copy of a task that `kapacitor explain` runs.
     pub(crate) trace: Option<Box<Trace>>,
     /// When each group last had data. `None` while the task has plenty of memory.

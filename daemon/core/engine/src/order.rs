@@ -302,6 +302,11 @@ impl Stage {
         self.state.holding.postpone(by);
     }
 
+    /// Makes all held points wait at least until this time.
+    pub(crate) fn hold_until(&mut self, until: Time) {
+        self.state.holding.hold_until(until);
+    }
+
     /// Lets a group begin anew, because it was rewound or forgotten.
     pub(crate) fn forget(&mut self, group: &Group) {
         self.state.timelines.remove(group);

@@ -211,12 +211,30 @@ impl Plan {
         self
     }
 
-    pub(crate) fn input(&self, settings: &Settings) -> TaskInput {
+    pub fn input(&self, settings: &Settings) -> TaskInput {
         let queried = self.all::<QueryDefinition>().map(|node| node.cluster.clone());
         match self.task_type() {
             TaskType::Batch => TaskInput::Queries(queried.collect()),
             TaskType::Stream => TaskInput::Writes(settings.dbrps.clone()),
         }
+    }
+
+    /// True if a result could be wrong while some writers have delivered their buffers and others
+    /// haven't: the task judges silence, combines several series, or makes queries.
+    pub fn needs_all_writers(&self) -> bool {
+        self.task_type() == TaskType::Batch
+            || self.combines_series()
+            || self.all::<Alert>().any(Alert::is_deadman)
+    }
+
+    /// True if some node's result depends on several series.
+    pub(crate) fn combines_series(&self) -> bool {
+        self.stages().iter().flatten().flatten().any(|role| role.combines)
+    }
+
+    /// The time within which writers are expected to deliver their buffers after an outage.
+    pub fn writer_delay(&self, settings: &Settings) -> Duration {
+        self.lateness(settings).max(settings.lateness)
     }
 
     /// The InfluxDB that each `query` and `influxDBOut` node names; empty for the default one.

@@ -4,8 +4,8 @@
 //! [`crate::group::Groups`] copies on write. Any thread can then encode it while the task goes on.
 //!
 //! ```text
-//! snapshot = FORMAT, times, the series seen, the parts of points, the nodes without history,
-//!            (node name, its fields)…, checksum of all this
+//! snapshot = FORMAT, times, the series seen, the latest outage, the parts of points,
+//!            the nodes without history, (node name, its fields)…, checksum of all this
 //! ```
 
 pub(crate) mod codec;
@@ -18,12 +18,13 @@ use model::{Duration, Group, Str, Time};
 use xxhash_rust::xxh3::{Xxh3Default, xxh3_64};
 
 use self::codec::{Codec, Decoder, Encoder};
+use crate::Outage;
 use crate::last_seen::Seen;
 use crate::memory_budget::Sharing;
 use crate::split_points::Parts;
 
 /// The first byte of a snapshot. Increase it whenever a node saves other fields.
-const FORMAT: u8 = 16;
+const FORMAT: u8 = 17;
 
 /// The reason why a snapshot cannot be restored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -64,6 +65,7 @@ pub(crate) type SavedFields = Vec<Box<dyn Codec>>;
 pub struct Snapshot {
     pub(crate) times: SnapshotTimes,
     pub(crate) seen: Seen,
+    pub(crate) outage: Option<Box<Outage>>,
     pub(crate) parts: Parts,
     pub(crate) input_since: BTreeMap<usize, Time>,
     pub(crate) nodes: Vec<(Str, SavedFields)>,
@@ -90,6 +92,7 @@ impl Snapshot {
         to.plain(&self.times.taken);
         to.plain(&self.nodes.len());
         self.seen.encode(&mut to);
+        self.outage.encode(&mut to);
         self.parts.encode(&mut to);
         self.input_since.encode(&mut to);
         for (name, fields) in self.nodes {

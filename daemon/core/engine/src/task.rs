@@ -15,6 +15,7 @@ mod failure;
 mod forget;
 mod inherit_state;
 mod lookback;
+mod outage;
 mod outline;
 mod settings;
 mod shedding;
@@ -37,6 +38,7 @@ pub(crate) use self::explain::StateVisitor;
 pub use self::explain::{ActiveAlert, GroupState};
 pub(crate) use self::failure::FailedMessages;
 pub use self::failure::{Failure, NodeError};
+pub use self::outage::Outage;
 pub use self::outline::{NodeActivity, NodeOutline};
 pub use self::settings::{NoSideloads, Settings, Sideload, Sideloads};
 pub use self::shedding::Shed;
@@ -64,27 +66,6 @@ const MAX_WAITING: usize = 1_000;
 /// wrong clock, would stall windows and joins until that time.
 pub(crate) const MAX_AHEAD: Duration = Duration::from_secs(600);
 
-/// A period in which an InfluxDB did not respond.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Outage {
-    /// When the outage was first noticed.
-    pub since: Time,
-    /// The time until which another member could still reach InfluxDB. The same as `since` if none
-    /// could.
-    pub reached_elsewhere: Time,
-    /// When InfluxDB responded again; `None` while the outage lasts.
-    pub end: Option<Time>,
-    /// The reason; never empty.
-    pub why: Str,
-}
-
-impl Outage {
-    /// An outage that has begun at this time, and is still going on.
-    pub fn begin(since: Time, why: Str) -> Self {
-        Self { since, reached_elsewhere: since, end: None, why }
-    }
-}
-
 /// Where a task gets its data.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum TaskInput {
@@ -105,11 +86,6 @@ pub trait World {
     /// restart.
     fn last_event(&self, topic: &str, id: &str) -> Option<Time> {
         self.topic_state(topic, id).map(|state| state.time)
-    }
-
-    /// An outage that lasted beyond `since`, of an InfluxDB that `input` comes from.
-    fn outage(&self, _input: &TaskInput, _since: Time) -> Option<Outage> {
-        None
     }
 
     /// True if the alert with this id is the one to tell `audience` about the current outage. Ask
@@ -391,17 +367,6 @@ impl Task {
         let Some(id) = self.graph.slots.iter().position(Slot::holds_input) else { return };
         self.graph.begin_call(now);
         self.graph.release(id, Time(i64::MAX), world);
-    }
-
-    /// Lets the points that wait for other series wait at least until this time, because the
-    /// writers of those series could not deliver.
-    pub fn hold_until(&mut self, until: Time) {
-        let stages = self.graph.slots.iter_mut().flat_map(Slot::stages_mut);
-        for stage in stages.filter(|stage| stage.policy.role.combines) {
-            if let Some(due) = stage.poll_timeout().filter(|due| *due < until) {
-                stage.postpone(until.since(due));
-            }
-        }
     }
 
     /// True if [`Task::release_early`] has work to do.

@@ -60,6 +60,7 @@ pub(crate) fn reply_of<T>(result: &Result<T, influx::Error>) -> Reply {
     match result {
         Err(error) if error.is_timeout() => Reply::TimedOut(error.to_string().into()),
         Err(error) if error.is_outage() => Reply::Unreachable(error.to_string().into()),
+        Err(error) if error.is_wrong_login() => Reply::Rejected(error.to_string().into()),
         _ => Reply::Answered,
     }
 }

@@ -7,11 +7,13 @@ use member::Now;
 use super::{Event, Output, Phase, Replica};
 use crate::catch_up::{CatchUp, Progress, Slice};
 use crate::state::Missed;
-use crate::timing::{GAP_BUDGET, GRACE, HEAD_START, HISTORY_BUDGET, MAX_WAIT};
+use crate::timing::{GAP_BUDGET, GRACE, HISTORY_BUDGET, MAX_WAIT};
 use crate::{Instant, WriteLog};
 
 pub(super) struct CatchingUp {
-    /// When the stage has spent its budget. Without a stage, when the next one begins.
+    /// Set until the first stage may begin: see [`Replica::ready_to_read`].
+    pub(super) waiting_since: Option<Instant>,
+    /// When the stage has spent its budget.
     pub(super) deadline: Instant,
     /// `None` before the first step, and between two stages.
     pub(super) stage: Option<CatchUp>,
@@ -22,6 +24,11 @@ pub(super) struct CatchingUp {
 impl Replica {
     /// Lets the task go on with its own state, after reading what that state lacks.
     pub(super) fn go_on(&mut self, now: Now) -> Phase {
+        self.go_on_after(now, false)
+    }
+
+    /// Like [`Replica::go_on`]. `has_lost_state` is true if the task has restarted without its state.
+    pub(super) fn go_on_after(&mut self, now: Now, has_lost_state: bool) -> Phase {
         // With a stall still to pass, the clock stays, so that `advance_clock` skips that time.
         if self.unwitnessed_stall.is_none() {
             self.move_clock_to_inbox(now);
@@ -30,11 +37,16 @@ impl Replica {
         let now = Instant::from(now);
         let lacks_past = self.state.missed.is_some() || self.state.task.lookback().0 > 0;
         if self.spec.catch_up.0 > 0 && lacks_past {
-            // After a downtime, the results that this task reads are not in InfluxDB until the task
-            // that writes them has caught up.
-            let was_down = self.state.missed.is_some_and(Missed::was_down);
-            let deadline = if was_down && self.spec.reads_results { now + HEAD_START } else { now };
-            Phase::CatchingUp(Box::new(CatchingUp { deadline, stage: None, repaired_until: now }))
+            let was_down = has_lost_state || self.state.missed.is_some_and(Missed::was_down);
+            if was_down {
+                self.request_polls();
+            }
+            Phase::CatchingUp(Box::new(CatchingUp {
+                waiting_since: was_down.then_some(now),
+                deadline: now,
+                stage: None,
+                repaired_until: now,
+            }))
         } else {
             if self.spec.settings.has_run {
                 self.state.task.lack_history_before(self.state.began, self.state.began);
@@ -65,8 +77,7 @@ impl Replica {
 
         // The points from an outage of InfluxDB arrived only after it. At their own times, those of
         // the first writer to return would close the windows for all others.
-        self.wait_for_writers(now);
-        let outage_end = self.outage_until.map(|end| end.with_wall(now).wall);
+        let outage_end = self.wait_for_writers(now);
         let clock = outage_end.map_or(self.clock.wall, |end| end.max(self.clock.wall));
         let will_read = self.state.miss(&self.spec, since, clock, SnapshotOrigin::Peer);
         if !will_read {
@@ -76,9 +87,9 @@ impl Replica {
 
     /// Ends a read from InfluxDB, because live points have no more room to wait for it.
     pub fn handle_full(&mut self) {
-        if let Phase::CatchingUp(phase) = &mut self.phase
-            && let Some(stage) = &mut phase.stage
-        {
+        let Phase::CatchingUp(phase) = &mut self.phase else { return };
+        phase.waiting_since = None;
+        if let Some(stage) = &mut phase.stage {
             stage.fail("live points had no more memory to wait in");
         }
     }
@@ -112,18 +123,27 @@ impl Replica {
         }
     }
 
+    fn is_waiting_to_read(&self, now: Instant) -> bool {
+        let Phase::CatchingUp(phase) = &self.phase else { return false };
+        phase.waiting_since.is_some_and(|since| now < self.ready_to_read(since))
+    }
+
     /// Takes one step of catching up. Returns false if the task has to wait.
     pub(super) fn catch_up(&mut self, now: Now, limit: usize, world: &dyn World) -> bool {
-        let Phase::CatchingUp(phase) = &mut self.phase else { return false };
         let instant = Instant::from(now);
+        if self.is_waiting_to_read(instant) {
+            self.state.task.report_outage(now.wall, world);
+            return false;
+        }
+        let Phase::CatchingUp(phase) = &mut self.phase else { return false };
+        if phase.waiting_since.take().is_some()
+            && let Some(missed) = self.state.missed
+        {
+            self.state.task.include_downtime(missed.since);
+        }
 
         let mut gaps = Vec::new();
         if phase.stage.is_none() {
-            // Another task has a head start: see `go_on`.
-            if instant < phase.deadline {
-                return false;
-            }
-
             phase.stage = CatchUp::begin(&mut self.state, &self.spec, now.wall, &mut gaps);
             phase.deadline = instant + HISTORY_BUDGET;
             // A gap has a shorter budget than a history. The other members must outwait its read,

@@ -30,8 +30,6 @@ impl Replica {
         // Timers wait for a probe only if the task could read the points that it finds.
         self.trust = if self.fills_gaps() { log.trust(self.dbrps()) } else { Trust::FULL };
         self.check_polls(now, log);
-        self.outage_until =
-            log.outage_until(self.dbrps()).filter(|until| *until > self.repaired_until);
         self.unwitnessed_stall = self.find_unwitnessed_stall(log);
 
         self.inbox.sort(log);
@@ -261,10 +259,12 @@ impl Replica {
         let is_starting = matches!(self.phase, Phase::Starting { .. });
         let was_cut_off = self.is_behind() && log.contact.returned > Some(self.repaired_until);
         let missed = lacking.filter(|write| self.is_behind() && write.since + GRACE < now).count();
+        let has_lost = self.state.missed.is_some()
+            || self.inbox.overflow.is_some()
+            || self.lacks_polled_points();
         Standing {
             is_starting,
-            missed: missed as u64
-                + u64::from(self.state.missed.is_some() || self.inbox.overflow.is_some()),
+            missed: missed as u64 + u64::from(has_lost),
             has_stalled: self.is_behind() && self.has_stalled(log),
             got_apart: Reverse(if was_cut_off { log.got_while_cut_off(self.dbrps()) } else { 0 }),
             since: if self.has_state() || self.phase.has_inherited() {

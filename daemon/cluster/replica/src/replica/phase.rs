@@ -48,7 +48,11 @@ pub(super) enum Event<'a> {
     Copied(Now, Box<State>, &'a WriteLog),
     /// No member has a better state.
     NoCopy(Now, &'a WriteLog),
-    Loaded(Now),
+    Loaded {
+        now: Now,
+        /// True if the disk had no state either.
+        is_blank: bool,
+    },
     CaughtUp,
     FellBehind(Instant, Cause, &'a WriteLog),
     Stop(Stop),
@@ -87,7 +91,12 @@ impl Replica {
                 self.loaded = Some(now.into());
                 self.go_on(now)
             }
-            (Loading, Event::Loaded(now)) => self.go_on(now),
+            (Loading, Event::Loaded { now, is_blank }) => {
+                // A task without a snapshot has restarted if it is older than the process.
+                let has_restarted =
+                    is_blank && self.spec.enabled < Instant::START.with_wall(now).wall;
+                self.go_on_after(now, has_restarted && self.spec.settings.has_run)
+            }
             (CatchingUp(phase), Event::CaughtUp) => self.run_from(phase.repaired_until),
             (Running, Event::FellBehind(now, cause, log)) => self.fall_behind(now, cause, log),
             // No member is better, so this one goes on, and the others copy it.
@@ -145,6 +154,14 @@ impl Replica {
         // times here, or the members would raise different events.
         self.move_clock_to_inbox(asked);
         self.rewind_to_timer();
+
+        // The polls of the source may have been failing, and those of this member don't go back
+        // that far.
+        if self.lacks_polled_points() {
+            let clock = self.clock.wall;
+            self.state.miss(&self.spec, clock, clock, SnapshotOrigin::Stop);
+            return self.go_on(asked);
+        }
         self.run_from(asked_at)
     }
 

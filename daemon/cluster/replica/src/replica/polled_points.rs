@@ -21,13 +21,19 @@ const SAME_MOMENT: Duration = Duration(500_000_000);
 impl Replica {
     /// Prepares a task to go on with a state that polls have fed, here or on another member.
     pub(super) fn resume_polling(&mut self) {
-        if !self.state.task.seen.needs_polling || self.spec.catch_up.0 == 0 {
-            return;
+        if self.request_polls() {
+            // The state stood at its last poll, so its timers since then have yet to fire.
+            self.rewind_to_timer();
         }
-        self.outputs.push_back(Output::StartPolling);
+    }
 
-        // The state stood at its last poll, so its timers since then have yet to fire.
-        self.rewind_to_timer();
+    /// Returns false if the state doesn't depend on polls.
+    pub(super) fn request_polls(&mut self) -> bool {
+        let needs_polls = self.state.task.seen.needs_polling && self.spec.catch_up.0 > 0;
+        if needs_polls {
+            self.outputs.push_back(Output::StartPolling);
+        }
+        needs_polls
     }
 
     /// Updates [`Replica::polls`].

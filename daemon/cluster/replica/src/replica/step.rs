@@ -11,7 +11,7 @@ use model::{Point, Time};
 
 use super::{Output, Phase, Replica, Stop};
 use crate::contact::Stall;
-use crate::timing::{COMPARE_INTERVAL, MAX_WAIT};
+use crate::timing::{COMPARE_INTERVAL, GRACE, MAX_WAIT};
 use crate::write_log::PollProgress;
 use crate::{Gap, Instant};
 
@@ -204,12 +204,10 @@ impl Replica {
         self.state.task.handle_timeouts_until(due, due.max(self.clock.wall), world);
     }
 
-    /// Gives writers the whole lateness to return after an outage of InfluxDB. Otherwise a sum over
-    /// hosts would lack those that had not flushed when it began.
-    pub(super) fn wait_for_writers(&mut self, now: Now) {
-        let Some(end) = self.outage_until else { return };
+    /// See [`Task::wait_for_writers`].
+    pub(super) fn wait_for_writers(&mut self, now: Now) -> Option<Time> {
         let lateness = self.spec.plan.lateness(&self.spec.settings);
-        self.state.task.hold_until(end.with_wall(now).wall.plus(lateness));
+        self.state.task.wait_for_writers(now.wall, lateness)
     }
 
     /// A task that waits for a write, a comparison, a probe or a poll looks again at short
@@ -255,7 +253,10 @@ impl Replica {
         let is_polled = self.polls.is_some();
         let may_be_read = is_polled || (self.spec.catch_up.0 > 0 && write.is_shared());
         let done = if may_be_read {
-            handle_unread(task, now.wall, points, is_polled, world)
+            // A writer that sends copies may have newer points in its buffer, which only polls would
+            // show. That isn't so for a write that has waited for the read.
+            let counts_copies = !is_polled && self.repaired_until < write.arrived + 2 * GRACE;
+            handle_unread(task, now.wall, points, counts_copies, world)
         } else {
             task.continue_write(now.wall, points, world)
         };
@@ -265,12 +266,12 @@ impl Replica {
 }
 
 /// Handles the first points of a write, except those that were read from InfluxDB. Returns how
-/// many are done.
+/// many are done. With `counts_copies`, those that were read show that their writer is alive.
 fn handle_unread(
     task: &mut Task,
     now: Time,
     mut points: &[Arc<Point>],
-    is_polled: bool,
+    counts_copies: bool,
     world: &dyn World,
 ) -> usize {
     let mut skipped = 0;
@@ -280,9 +281,7 @@ fn handle_unread(
         skipped = points.iter().take_while(was_read).count();
         let (copies, rest) = points.split_at(skipped);
         points = &rest[..rest.iter().take_while(|point| !was_read(point)).count()];
-        // A writer that sends copies may have newer points in its buffer, which only polls would
-        // show.
-        if !is_polled {
+        if counts_copies {
             task.handle_copies(now, copies, world);
         }
     }

@@ -8,7 +8,9 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
-use engine::{Definition, Effect, Functions, Plan, Settings, SnapshotOrigin, SnapshotTimes};
+use engine::{
+    Definition, Effect, Functions, Outage, Plan, Settings, SnapshotOrigin, SnapshotTimes,
+};
 use model::line_protocol::{self, Interner, Precision};
 use model::{Point, Time};
 use rpc::WriteKind;
@@ -124,6 +126,7 @@ impl Site {
         let Some((mut replica, mut log)) = self.member.take() else { return };
         let mut is_busy = true;
         while is_busy {
+            replica.handle_status(now, &self.status());
             replica.check(now.into(), &log);
             is_busy = replica.step(now, 100, &NoWorld);
             while let Some(output) = replica.poll_output() {
@@ -140,6 +143,21 @@ impl Site {
             }
         }
         self.member = Some((replica, log));
+    }
+
+    fn status(&self) -> SourceStatus {
+        let instant = |second| Instant::START + Duration::from_secs(second);
+        let Range { start, end } = self.outage;
+        if self.outage.is_empty() || self.second < start {
+            return SourceStatus { outage: None, readable_for: Some(self.now().elapsed) };
+        }
+        let back = (end <= self.second).then(|| instant(end));
+        let begun = Outage::begin(at(instant(start)).wall, "refused".into());
+        let outage = Outage { end: back.map(|back| at(back).wall), ..begun };
+        SourceStatus {
+            outage: Some(outage),
+            readable_for: back.map(|back| instant(self.second).since(back)),
+        }
     }
 
     /// Returns the points that were asked for, and then the end.

@@ -9,7 +9,6 @@ use std::time::Duration;
 
 use rpc::WriteKind;
 
-use super::outage::Outage;
 use crate::Instant;
 use crate::timing::{
     COMPARE_INTERVAL, GRACE, MAX_PROBE_INTERVAL, MAX_WAIT, MIN_PROBE_INTERVAL, NEXT_READ,
@@ -50,7 +49,6 @@ pub(super) struct Watch {
     gap_found: Option<Instant>,
     /// When the last gap began.
     pub(super) gap_began: Option<Instant>,
-    pub(super) outage: Outage,
 }
 
 impl Watch {
@@ -67,7 +65,6 @@ impl Watch {
             is_broken: false,
             gap_found: None,
             gap_began: None,
-            outage: Outage::default(),
         }
     }
 
@@ -113,7 +110,6 @@ impl Watch {
     pub(super) fn handle_probe(&mut self, now: Instant, probe: Probe) {
         self.checked = now;
         self.is_urgent &= now < self.conclusive_from();
-        self.outage.handle_probe(now, probe);
         match probe {
             Probe::Nothing if self.is_broken => {}
             Probe::Nothing => self.complete = now,
@@ -135,7 +131,6 @@ impl Watch {
             self.rhythm.add(self.heard..now);
         }
 
-        self.outage.end(now);
         self.silent_since = now;
         self.is_urgent = false;
         self.checked = now;

@@ -5,8 +5,7 @@
 
 use rpc::WriteKind;
 
-use super::outage::Outage;
-use super::{Dbrp, Logged, Probe, WriteLog};
+use super::{Dbrp, Logged, WriteLog};
 use crate::Instant;
 use crate::timing::{MAX_WAIT, RETENTION};
 
@@ -24,7 +23,6 @@ pub enum Polled {
 pub struct PollReport {
     /// When the poll began. Unless it has failed, all points that were stored by then are logged.
     pub began: Instant,
-    pub has_failed: bool,
     /// False if all points seem to be pushed as well.
     pub is_needed: bool,
 }
@@ -34,7 +32,6 @@ pub(super) struct Polling {
     last_poll: Option<PollReport>,
     /// When a poll last brought points.
     pub(super) last_points: Option<Instant>,
-    pub(super) outage: Outage,
 }
 
 /// How far the databases of a task have been polled.
@@ -67,8 +64,8 @@ impl WriteLog {
     pub fn start_polling(&mut self, dbrp: &Dbrp) {
         let index = self.index_of(dbrp);
         let database = &mut self.databases[index];
-        let outage = database.watch.take().map(|watch| watch.outage).unwrap_or_default();
-        self.polled.entry(dbrp.clone()).or_insert(Polling { outage, ..Polling::default() });
+        database.watch = None;
+        self.polled.entry(dbrp.clone()).or_default();
         // All members read the same points, so one that was cut off can copy from the others.
         database.is_shared = true;
     }
@@ -106,12 +103,11 @@ impl WriteLog {
     }
 
     /// Lets the clocks of tasks run up to the start of a poll. They also pass one that has failed,
-    /// so the driver must report that time as an outage to each `deadman`.
-    pub fn end_poll(&mut self, now: Instant, dbrp: &Dbrp, report: PollReport) {
-        let Some(polling) = self.polled.get_mut(dbrp) else { return };
-        polling.last_poll = Some(report);
-        let probe = if report.has_failed { Probe::Unreachable } else { Probe::Nothing };
-        polling.outage.handle_probe(now, probe);
+    /// but their watermarks do not: a failed poll is an outage.
+    pub fn end_poll(&mut self, dbrp: &Dbrp, report: PollReport) {
+        if let Some(polling) = self.polled.get_mut(dbrp) {
+            polling.last_poll = Some(report);
+        }
     }
 
     /// Returns `None` unless one of these databases is polled.

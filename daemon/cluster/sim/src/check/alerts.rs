@@ -51,7 +51,7 @@ pub(super) fn late(
     let limit = if is_in_fault { PROMPT_IN_FAULT } else { PROMPT };
     let (at, _) = arrival;
     (at > readable + limit)
-        .then(|| Case { arrivals: vec![arrival], ..Case::new(Deviation::Late, name, due) })
+        .then(|| Case { arrivals: vec![arrival], ..Case::new(Deviation::Late, name, readable) })
 }
 
 /// Returns when the receiver learned of an expected event, or `None` if it had that level already.

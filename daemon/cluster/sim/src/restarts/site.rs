@@ -65,7 +65,8 @@ pub(super) fn define(world: &mut World, outage: Range<Duration>) {
 fn sample(outage: &Range<Duration>, host: usize, time: Duration) -> Sample {
     // Each host goes through the same incidents, at other times.
     let second = time.as_secs() + 15 * host as u64;
-    let returned = outage.start.saturating_sub(Duration::from_secs(15));
+    // That leaves time for a flush and a poll.
+    let returned = outage.start.saturating_sub(Duration::from_secs(25));
     let has_beat = match host {
         DYING_HOST => time < (outage.start + outage.end) / 2,
         RETURNING_HOST => time < Duration::from_mins(2) || returned <= time,

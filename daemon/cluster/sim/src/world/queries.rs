@@ -4,16 +4,18 @@
 //! This does what `sources` and `catch_up` of `dataplane::input` do in the daemon.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::time::Duration;
 
 use engine::{Answer, Token};
 use futures::FutureExt as _;
-use model::Str;
+use model::{Point, Str};
 use replica::{Points, Polled, Read, Slice};
 use sources::{Output, Poll, PollError, PollLimits, Reply, Sources, SurveyError, Wanted};
 
 use super::World;
 use super::tasks::CATCH_UP;
+use crate::beats::Beats;
 use crate::influxdb::SERVER;
 use crate::node::since_start;
 use crate::rules::DBRP;
@@ -37,11 +39,11 @@ enum Failure {
     Rejected,
 }
 
-/// A ping needs no credentials, so a rejection counts as an answer.
 fn reply_of(access: Result<(), Failure>) -> Reply {
     match access {
         Err(error @ Failure::Unreachable) => Reply::Unreachable(error.to_string().into()),
-        Ok(()) | Err(Failure::Rejected) => Reply::Answered,
+        Err(error @ Failure::Rejected) => Reply::Rejected(error.to_string().into()),
+        Ok(()) => Reply::Answered,
     }
 }
 
@@ -92,10 +94,10 @@ impl World {
         self.later(n, wait, Job::TickSources);
 
         while let Some(output) = self.nodes[n].runner.sources.poll_output() {
-            if let Output::Notice(notice) = output {
-                self.say(|| format!("m{n}: {notice:?}"));
-            } else {
-                self.later(n, self.query_time(n), Job::Request(output.into()));
+            match output {
+                Output::Notice(notice) => self.say(|| format!("m{n}: {notice:?}")),
+                Output::CheckTasks => self.run_tasks(n),
+                request => self.later(n, self.query_time(n), Job::Request(request.into())),
             }
         }
     }
@@ -106,7 +108,14 @@ impl World {
         let access = self.access(n);
         let runner = &mut self.nodes[n].runner;
         match request {
-            Output::Ping(server) => runner.sources.handle_ping(now, &server, reply_of(access)),
+            // A ping needs no credentials.
+            Output::Ping(server) => {
+                let reply = match reply_of(access) {
+                    Reply::Rejected(_) => Reply::Answered,
+                    reply => reply,
+                };
+                runner.sources.handle_ping(now, &server, reply);
+            }
             Output::Survey { server, .. } => {
                 let result = match access {
                     Ok(()) => Ok(self.influxdb.catalog()),
@@ -128,12 +137,15 @@ impl World {
             Output::Poll(mut poll) => {
                 let access = access.map_err(|error| PollError::Query(error.to_string()));
                 let result = access.and_then(|()| self.read_poll(n, &mut poll));
+                if result.is_err() {
+                    self.observed.beats.note_failed_poll(self.now);
+                }
                 let runner = &mut self.nodes[n].runner;
                 runner.sources.handle_poll(now, poll.end(result, |_, _| true), &mut runner.log);
                 self.decided.add("polled", 1);
                 self.run_tasks(n);
             }
-            Output::Notice(_) => unreachable!("a notice is no request"),
+            Output::CheckTasks | Output::Notice(_) => unreachable!("these are no requests"),
         }
     }
 
@@ -146,6 +158,7 @@ impl World {
             let Some(found) = node.runner.sources.handle_found(now.wall, poll, found) else {
                 break;
             };
+            note_late_beats(&mut self.observed.beats, self.now, &found.current);
             let parts = [(Polled::Earlier, found.earlier), (Polled::Current, found.current)];
             for (kind, points) in parts.into_iter().filter(|(_, points)| !points.is_empty()) {
                 let write = node.runner.log.add_polled(now.into(), &DBRP, kind);
@@ -212,6 +225,19 @@ impl World {
         };
         task.replica.handle_slice(slice);
         self.run_task(n, id);
+    }
+}
+
+/// Records the arrival of the polled beats that are too old to count at their own times.
+fn note_late_beats(beats: &mut Beats, now: Duration, points: &[Arc<Point>]) {
+    for point in points.iter().filter(|point| &*point.name == "beat") {
+        let time = since_start(point.time.0);
+        let host = point.tags.get("host").and_then(|host| host[1..].parse().ok());
+        if let Some((task, host)) = point.tags.get("task").zip(host)
+            && time + engine::USUAL_AGE.to_std() < now
+        {
+            beats.note_beat(now, task, host, time);
+        }
     }
 }
 

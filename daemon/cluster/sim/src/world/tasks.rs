@@ -8,9 +8,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use alert::{Event, EventState};
-use engine::{Effect, Index, NodeRequest, Outage, Plan, TaskInput, TaskKey};
+use engine::{Effect, Index, NodeRequest, Plan, TaskKey};
 use member::{Command, Input, Member, NextSource, TaskStarted};
-use model::{Str, Time};
+use model::Str;
 use rand::Rng as _;
 use replica::{COMPARE_INTERVAL, Output, Replica, State, Stop, TaskSpec};
 use rpc::SpecKey;
@@ -55,16 +55,11 @@ pub(crate) struct Data {
 struct TaskWorld<'a> {
     member: &'a Member,
     sources: RefCell<&'a mut Sources>,
-    now: Time,
 }
 
 impl engine::World for TaskWorld<'_> {
     fn topic_state(&self, topic: &str, id: &str) -> Option<EventState> {
         self.member.topics().stored(topic, id)
-    }
-
-    fn outage(&self, input: &TaskInput, since: Time) -> Option<Outage> {
-        self.sources.borrow().outage(self.now, input, since)
     }
 
     fn claim_outage_report(&self, audience: &Str, id: &Str) -> bool {
@@ -324,8 +319,7 @@ impl World {
         let now = self.moment(n);
         let node = &mut self.nodes[n];
         let Some(member) = &node.member else { return };
-        let world =
-            TaskWorld { member, sources: RefCell::new(&mut node.runner.sources), now: now.wall };
+        let world = TaskWorld { member, sources: RefCell::new(&mut node.runner.sources) };
         for task in node.runner.tasks.values_mut() {
             task.replica.check(now.into(), &node.runner.log);
             task.replica.compare_levels(now, levels, &world);
@@ -344,12 +338,10 @@ impl World {
             let node = &mut self.nodes[n];
             let Some(member) = &node.member else { return };
             let Some(task) = node.runner.tasks.get_mut(id) else { return };
+            let status = node.runner.sources.status(now, task.replica.input());
+            task.replica.handle_status(now, &status);
             task.replica.check(now.into(), &node.runner.log);
-            let world = TaskWorld {
-                member,
-                sources: RefCell::new(&mut node.runner.sources),
-                now: now.wall,
-            };
+            let world = TaskWorld { member, sources: RefCell::new(&mut node.runner.sources) };
             let has_stepped = task.replica.step(now, usize::MAX, &world);
             let outputs: Vec<_> = std::iter::from_fn(|| task.replica.poll_output()).collect();
             let wake = task

@@ -73,7 +73,7 @@ impl World {
         let now = self.moment(n);
         let runner = &mut self.nodes[n].runner;
         if let Some(page) = &page {
-            runner.sources.handle_up_elsewhere(now.wall, page.influxdb_up_for);
+            runner.sources.handle_up_elsewhere(now, page.influxdb_up_for);
         }
         runner.log.handle_page(now.into(), from, page, |dbrp| runner.sources.selects(dbrp));
         if runner.log.contact.is_outnumbered() {

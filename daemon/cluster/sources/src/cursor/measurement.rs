@@ -311,10 +311,14 @@ impl Measurement {
         now.minus(self.limits.catch_up)
     }
 
+    /// The time of the newest point that was found.
+    pub(super) fn newest(&self) -> Option<Time> {
+        self.series.values().map(|series| series.newest).max()
+    }
+
     /// The time after which the window begins while most series are up to date.
     fn usual_start(&self, now: Time) -> Time {
-        let newest = self.series.values().map(|series| series.newest).max();
-        let start = newest.map(|newest| newest.min(now).minus(self.limits.overlap));
+        let start = self.newest().map(|newest| newest.min(now).minus(self.limits.overlap));
         start.map_or(self.oldest(now), |start| start.max(self.oldest(now)))
     }
 

@@ -1,11 +1,14 @@
 //! When InfluxDB is down, and which tasks that affects.
+//!
+//! InfluxDB is down if it doesn't answer, or a proxy answers for it with 502 to 504. Any other error
+//! affects only the tasks whose polls or queries fail.
 
 use std::time::Duration;
 
 use engine::{Outage, TaskInput};
 use member::{Instant, Now};
 use model::{Str, Time};
-use replica::{Dbrp, WriteLog};
+use replica::{Dbrp, SourceStatus, WriteLog};
 
 use super::{Notice, Output, Sources};
 use crate::Reply;
@@ -35,30 +38,46 @@ impl Sources {
         match reply {
             Reply::TimedOut(_) if self.is_member_slow => {}
             Reply::TimedOut(error) | Reply::Unreachable(error) => {
+                self.up_elsewhere = None;
                 if server.handle_failure(now.wall, &error) {
                     self.reporters.clear();
                     self.notify(Notice::Unreachable { server: name.clone(), error });
                 }
             }
-            Reply::Answered => {
-                if server.handle_answer(now.wall) {
-                    self.survey.repeat_soon();
-                    self.notify(Notice::Reachable { server: name.clone() });
-                }
+            Reply::Answered => self.handle_answer(now, name),
+            Reply::Rejected(error) => {
+                server.begin_lockout(now.wall, error);
+                self.survey.repeat_soon();
+                self.handle_answer(now, name);
             }
         }
     }
 
+    fn handle_answer(&mut self, now: Now, name: &Str) {
+        if self.servers.get_mut(name).is_some_and(|server| server.handle_answer(now)) {
+            self.survey.repeat_soon();
+            self.notify(Notice::Reachable { server: name.clone() });
+        }
+    }
+
     /// Tells the InfluxDBs about the writes that may have arrived without them.
-    pub(super) fn note_bypasses(&mut self, now: Now, log: &WriteLog) {
+    pub(super) fn note_writes(&mut self, now: Now, log: &WriteLog) {
         for dbrp in self.databases.keys() {
-            if let Some(last) = log.last_write(dbrp)
-                && !self.is_subscribed(dbrp)
-            {
-                for server in self.servers.values_mut() {
-                    server.handle_write(dbrp, last.with_wall(now).wall);
-                }
+            let Some(last) = log.last_write(dbrp) else { continue };
+            for server in self.servers.values_mut() {
+                server.handle_write(dbrp, last.with_wall(now).wall);
             }
+        }
+    }
+
+    /// Makes all tasks look at their status if an outage has begun or ended. An idle task would
+    /// otherwise be saved without it.
+    pub(super) fn announce_outages(&mut self, now: Now) {
+        let outages = self.databases.keys().filter_map(|dbrp| self.outage_of(now.wall, dbrp));
+        let times: Vec<_> = outages.map(|outage| (outage.since, outage.end)).collect();
+        if self.announced != times {
+            self.announced = times;
+            self.outputs.push_back(Output::CheckTasks);
         }
     }
 
@@ -72,12 +91,21 @@ impl Sources {
     }
 
     /// Records the [`Sources::up_for`] of another member.
-    pub fn handle_up_elsewhere(&mut self, now: Time, up_for: Duration) {
+    pub fn handle_up_elsewhere(&mut self, now: Now, up_for: Duration) {
+        if self.up_elsewhere_for(now.into()) < up_for {
+            self.up_elsewhere = Some((now.into(), up_for));
+        }
+        let now = now.wall;
         for outage in self.servers.values_mut().filter_map(|server| server.outage.as_mut()) {
             if now.since(outage.reached_elsewhere).to_std() < up_for {
                 outage.reached_elsewhere = now;
             }
         }
+    }
+
+    /// For how long InfluxDB has been answering another member, unless it has failed here since.
+    fn up_elsewhere_for(&self, now: Instant) -> Duration {
+        self.up_elsewhere.map_or(Duration::ZERO, |(at, up_for)| up_for + now.since(at))
     }
 
     /// The name and error of each InfluxDB that is currently unreachable.
@@ -98,24 +126,48 @@ impl Sources {
         self.servers.values().filter_map(|server| server.outage.as_ref())
     }
 
-    /// See [`engine::World::outage`].
-    pub fn outage(&self, now: Time, input: &TaskInput, after: Time) -> Option<Outage> {
-        // An end in the future is from before the clock was set back.
-        let lasts = |outage: &&Outage| outage.end.is_none_or(|end| after < end && end <= now);
-        match input {
+    /// What a task with this input needs to know, for [`replica::Replica::handle_status`].
+    pub fn status(&self, now: Now, input: &TaskInput) -> SourceStatus {
+        let instant = Instant::from(now);
+        let now = now.wall;
+        let (outage, answering_since) = match input {
             TaskInput::Queries(names) => {
-                let servers = names.iter().filter_map(|name| self.server(name));
-                servers.filter_map(|server| server.outage.as_ref()).find(lasts).cloned()
+                let servers = || names.iter().filter_map(|name| self.server(name));
+                let outages =
+                    servers().flat_map(|server| server.outage.iter().chain(&server.lockout));
+                let answering = servers().map(|server| server.answering_since);
+                (latest(now, outages.cloned()), all_since(answering))
             }
-            // Polls fail for longer than InfluxDB is down, and also for other reasons.
             TaskInput::Writes(dbrps) => {
-                let polls = dbrps.iter().filter_map(|dbrp| self.polling(dbrp)?.outage.as_ref());
-                let senders = dbrps.iter().flat_map(|dbrp| self.senders_of(dbrp));
-                polls
-                    .chain(senders.filter_map(|server| server.outage.as_ref()))
-                    .find(lasts)
-                    .cloned()
+                let outages = dbrps.iter().filter_map(|dbrp| self.outage_of(now, dbrp));
+                let answering = dbrps.iter().map(|dbrp| self.answering_since(dbrp));
+                (latest(now, outages), all_since(answering))
             }
+        };
+        let is_ongoing = outage.as_ref().is_some_and(|outage| outage.end.is_none());
+        let up_for = |since| instant.since(since).max(self.up_elsewhere_for(instant));
+        SourceStatus { outage, readable_for: answering_since.filter(|_| !is_ongoing).map(up_for) }
+    }
+
+    /// The latest outage that affects the tasks that read a database. Polls fail for longer than
+    /// InfluxDB is down, and also for other reasons.
+    fn outage_of(&self, now: Time, dbrp: &Dbrp) -> Option<Outage> {
+        let polls = self.polling(dbrp).and_then(|polling| polling.outage.clone());
+        let senders = self.senders_of(dbrp).filter(|server| server.outage.is_some());
+        let pings = senders.filter_map(|server| server.outage_of(dbrp, self.is_subscribed(dbrp)));
+        latest(now, pings.chain(polls))
+    }
+
+    /// Since when all InfluxDBs that have a database have been answering.
+    fn answering_since(&self, dbrp: &Dbrp) -> Option<Instant> {
+        let since = |names: &[Str]| {
+            let servers = names.iter().filter_map(|name| self.servers.get(name));
+            all_since(servers.map(|server| server.answering_since))
+        };
+        // This runs before each step of a task, so it uses the list of the last tick if there is one.
+        match self.databases.get(dbrp) {
+            Some(database) => since(&database.servers),
+            None => since(&self.servers_of(dbrp)),
         }
     }
 
@@ -125,8 +177,7 @@ impl Sources {
     }
 
     /// The InfluxDBs that have a subscription for a database, or haven't been reached yet. If there
-    /// is none, the points may come from the replication of the one that has the database. An
-    /// InfluxDB is left out if the points kept arriving during its latest outage.
+    /// is none, the points may come from the replication of the one that has the database.
     fn senders_of(&self, dbrp: &Dbrp) -> impl Iterator<Item = &Server> {
         let (database, _) = dbrp;
         let sends =
@@ -134,12 +185,23 @@ impl Sources {
         let has_sender = self.servers.values().any(|server| sends(&server));
         let replicating = if has_sender { None } else { self.likeliest_for(database) };
         let senders = self.servers.values().filter(sends);
-        let all = senders.chain(replicating.map(|name| &self.servers[name]));
-        all.filter(|server| !server.bypassing.contains(dbrp))
+        senders.chain(replicating.map(|name| &self.servers[name]))
     }
 
     /// True unless another alert was the first to tell this audience about the latest outage.
     pub fn claim_report(&mut self, audience: &Str, id: &Str) -> bool {
         self.reporters.entry(audience.clone()).or_insert_with(|| id.clone()) == id
     }
+}
+
+/// The outage that is still going on, or else the one that ended last. Among equals, the last one.
+fn latest(now: Time, outages: impl Iterator<Item = Outage>) -> Option<Outage> {
+    // An end in the future is from before the clock was set back.
+    let valid = outages.filter(|outage| outage.end.is_none_or(|end| end <= now));
+    valid.max_by_key(|outage| outage.end.unwrap_or(Time(i64::MAX)))
+}
+
+/// The latest of several times, or `None` if any is missing.
+fn all_since(mut times: impl Iterator<Item = Option<Instant>>) -> Option<Instant> {
+    times.try_fold(Instant::START, |latest, time| Some(latest.max(time?)))
 }

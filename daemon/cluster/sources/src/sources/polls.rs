@@ -274,11 +274,10 @@ impl Sources {
         let polling = self.polling_mut(&dbrp).filter(|polling| polling.is_reading(&outcome.poll));
         let Some(polling) = polling else { return };
 
-        let has_failed = outcome.result.is_err();
         let had_error = polling.error.is_some();
         polling.end_poll(now, outcome);
         let is_needed = began.wall < polling.needed_until;
-        log.end_poll(now.into(), &dbrp, PollReport { began: began.into(), has_failed, is_needed });
+        log.end_poll(&dbrp, PollReport { began: began.into(), is_needed });
 
         if !had_error && let Some(error) = polling.error.clone() {
             self.notify(Notice::PollingFailed(dbrp, error));

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use member::{Instant, Now};
-use model::Str;
+use model::{Str, Time};
 use replica::Dbrp;
 
 use super::{Notice, Output, Sources};
@@ -76,7 +76,7 @@ impl Sources {
         self.survey.open -= 1;
         self.survey.has_failed |= result.is_err();
         self.survey.ended = Some(now.into());
-        self.store_survey(name, result);
+        self.store_survey(now.wall, name, result);
 
         let is_complete = self.survey.open == 0
             && !self.survey.has_failed
@@ -86,18 +86,25 @@ impl Sources {
         }
     }
 
-    fn store_survey(&mut self, name: &Str, result: Result<Catalog, SurveyError>) {
+    fn store_survey(&mut self, now: Time, name: &Str, result: Result<Catalog, SurveyError>) {
         let Some(server) = self.servers.get_mut(name) else { return };
         let was_rejected = server.rejection.take().is_some();
-        match result {
-            Ok(catalog) => server.catalog = Some(catalog),
-            Err(SurveyError::Credentials(error)) => {
-                server.rejection = Some(error.clone());
-                if !was_rejected {
-                    self.notify(Notice::CredentialsRejected { server: name.clone(), error });
-                }
+        if let Err(SurveyError::Credentials(error)) = result {
+            server.begin_lockout(now, error.as_str().into());
+            server.rejection = Some(error.clone());
+            if !was_rejected {
+                self.notify(Notice::CredentialsRejected { server: name.clone(), error });
             }
-            Err(SurveyError::Other) => {}
+            return;
+        }
+
+        if let Ok(catalog) = result {
+            server.catalog = Some(catalog);
+        }
+        if let Some(lockout) = server.lockout.as_mut().filter(|lockout| lockout.end.is_none()) {
+            // Unless a survey was rejected too, one query only lacked a privilege, and the others
+            // have no reason to wait.
+            lockout.end = Some(if was_rejected { now } else { lockout.since });
         }
     }
 

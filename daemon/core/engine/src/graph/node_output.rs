@@ -14,7 +14,7 @@ use crate::message::{GroupedPoint, Message, MessageRef, PointView, views};
 use crate::node::SourceActivity;
 use crate::plan::Link;
 use crate::size::{self, Allowance};
-use crate::task::{Outage, TaskInput};
+use crate::task::Outage;
 
 /// Errors that one node may log per call of the task. Further errors are only counted.
 const LOGGED_ERRORS_PER_CALL: u32 = 10;
@@ -314,8 +314,9 @@ impl Out<'_> {
         self.world.has_write_since(dbrps, since)
     }
 
-    pub(crate) fn outage(&self, input: &TaskInput, since: Time) -> Option<Outage> {
-        self.world.outage(input, since)
+    /// The latest outage of the task's input, if it lasted beyond this time.
+    pub(crate) fn outage(&self, after: Time) -> Option<Outage> {
+        self.context.outage.as_deref().filter(|outage| outage.lasts_beyond(after)).cloned()
     }
 
     pub(crate) fn claim_outage_report(&self, audience: &Str, id: &Str) -> bool {

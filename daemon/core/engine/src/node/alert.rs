@@ -171,6 +171,8 @@ pub(crate) struct Alert {
     pub(crate) handlers: Vec<InlineHandler>,
     /// For `deadman`: the name of the watched node, and the interval.
     watched: Option<(Str, Duration)>,
+    /// For a `deadman` with a threshold of zero: its own condition, which only silence can meet.
+    silence: Option<Lambda>,
 }
 
 impl Alert {
@@ -277,9 +279,25 @@ impl Alert {
 
     /// The alert of a `deadman`: CRITICAL while `dead`, by default with the templates of
     /// `[deadman]`.
-    pub(super) fn deadman(dead: Lambda, node: &Str, interval: Duration) -> Self {
+    pub(super) fn deadman(dead: Lambda, threshold: f64, node: &Str, interval: Duration) -> Self {
         let watched = Some((node.clone(), interval));
-        Self { conditions: [None, None, Some(dead)], watched, ..Self::new() }
+        let silence = (threshold <= 0.0).then(|| dead.clone());
+        Self { conditions: [None, None, Some(dead)], watched, silence, ..Self::new() }
+    }
+
+    pub(crate) fn is_deadman(&self) -> bool {
+        self.watched.is_some()
+    }
+
+    /// True for a `deadman` that is OK for any count above zero. A script can replace its condition,
+    /// or add others.
+    fn fires_only_on_silence(&self) -> bool {
+        match (&self.conditions, &self.silence) {
+            ([None, None, Some(critical)], Some(silence)) => {
+                critical.to_string() == silence.to_string()
+            }
+            _ => false,
+        }
     }
 
     /// Sets a property or adds a handler. Returns the part that the next call applies to.

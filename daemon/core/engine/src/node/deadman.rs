@@ -42,7 +42,7 @@ pub(crate) fn expand(args: Args<'_>, watched: &Str) -> Result<Chain, String> {
                 is_deadman: true,
             }),
         ),
-        (&alert::KIND, Box::new(Alert::deadman(dead, watched, interval))),
+        (&alert::KIND, Box::new(Alert::deadman(dead, threshold, watched, interval))),
     ])
 }
 

@@ -123,7 +123,10 @@ impl NodeDefinition for QueryDefinition {
             statement,
             schedule,
             next,
-            recovery: Recovery::new(&self.cluster, start.settings.catch_up),
+            recovery: Recovery::new(
+                start.plan.writer_delay(start.settings),
+                start.settings.catch_up,
+            ),
             expiring: start.plan.expiring_after(start.name),
             last: None,
             batches: 0,
@@ -161,13 +164,17 @@ enum Next {
         tick: Time,
         sent: Time,
     },
-    /// The end of the outage in which the query for `tick` has failed.
+    /// The end of the outage that holds back the query for `tick`.
     Influxdb {
         tick: Time,
         check_at: Time,
     },
     /// The task is suspended. The query for this time is left to the next start.
-    Suspended(Time),
+    Suspended {
+        tick: Time,
+        /// See [`QueryNode::is_held_back`].
+        is_held_back: bool,
+    },
     Never,
 }
 
@@ -178,7 +185,7 @@ impl Next {
             Self::At(tick)
             | Self::Answer { tick, .. }
             | Self::Influxdb { tick, .. }
-            | Self::Suspended(tick) => Some(tick),
+            | Self::Suspended { tick, .. } => Some(tick),
             Self::Start | Self::Never => None,
         }
     }
@@ -197,6 +204,17 @@ struct QueryNode {
     points: i64,
 }
 
+impl QueryNode {
+    /// True if an outage has held back queries that the node has yet to make up.
+    fn is_held_back(&self) -> bool {
+        match self.next {
+            Next::Influxdb { .. } => true,
+            Next::Suspended { is_held_back, .. } => is_held_back,
+            _ => self.recovery.is_making_up(),
+        }
+    }
+}
+
 impl RunningNode for QueryNode {
     fn point(&mut self, _: &GroupedPoint, _: &mut Out<'_>) {}
 
@@ -212,7 +230,7 @@ impl RunningNode for QueryNode {
         match self.next {
             Next::Start => Some(Time(i64::MIN)),
             Next::At(time) | Next::Influxdb { check_at: time, .. } => Some(time),
-            Next::Answer { .. } | Next::Suspended(_) | Next::Never => None,
+            Next::Answer { .. } | Next::Suspended { .. } | Next::Never => None,
         }
     }
 
@@ -220,13 +238,17 @@ impl RunningNode for QueryNode {
         match self.next {
             Next::Start => self.next = self.schedule.first(out.now()).map_or(Next::Never, Next::At),
             Next::At(tick) => {
+                if let Some(check_at) = self.recovery.wait(out) {
+                    self.next = Next::Influxdb { tick, check_at };
+                    return;
+                }
                 self.next = Next::Answer { tick, sent: out.now() };
                 out.request(NodeRequest::Query(Box::new(self.statement.query(tick))));
             }
             Next::Influxdb { tick, .. } => {
                 self.next = self.recovery.check(&self.schedule, tick, out);
             }
-            Next::Answer { .. } | Next::Suspended(_) | Next::Never => {}
+            Next::Answer { .. } | Next::Suspended { .. } | Next::Never => {}
         }
     }
 
@@ -258,7 +280,7 @@ impl RunningNode for QueryNode {
             }
             Answer::Http { .. } | Answer::Replicas(_) => Vec::new(),
         };
-        let is_made_up = self.recovery.is_making_up();
+        let is_made_up = self.recovery.was_missed(tick, out);
         self.next = self.recovery.after_success(&self.schedule, tick, out);
         let found = series.len();
         if found == 0 {
@@ -286,7 +308,9 @@ impl RunningNode for QueryNode {
     }
 
     fn suspend(&mut self, _: &mut Out<'_>) {
-        self.next = self.next.tick().map_or(Next::Never, Next::Suspended);
+        let is_held_back = self.is_held_back();
+        self.next =
+            self.next.tick().map_or(Next::Never, |tick| Next::Suspended { tick, is_held_back });
     }
 
     fn measure(&self, measurement: &mut Measurement) {
@@ -294,11 +318,19 @@ impl RunningNode for QueryNode {
     }
 
     fn save(&self) -> SavedFields {
-        vec![Box::new(self.next.tick()), Box::new(self.statement.filled.clone())]
+        vec![
+            Box::new(self.next.tick()),
+            Box::new(self.is_held_back()),
+            Box::new(self.statement.filled.clone()),
+        ]
     }
 
     fn restore(&mut self, from: &mut Decoder<'_>) -> Decoded<()> {
-        self.next = from.read::<Option<Time>>()?.map_or(self.next, Next::At);
+        self.next = match (from.read()?, from.read()?) {
+            (Some(tick), true) => Next::Influxdb { tick, check_at: tick },
+            (Some(tick), false) => Next::At(tick),
+            (None, _) => self.next,
+        };
         self.statement.filled = from.read()?;
         Ok(())
     }

@@ -122,6 +122,8 @@ impl StatsNode {
         let previous_interval = start.minus(self.interval)..start;
         if previous_interval.contains(&count.newest) {
             count.points += 1;
+            // One is enough. More would inflate the count of a group that reports too rarely.
+            count.newest = start;
         }
     }
 }

@@ -202,6 +202,23 @@ impl Holding {
         taken
     }
 
+    /// Moves the deadlines before this time to it, and leaves the later ones as they are.
+    pub(super) fn hold_until(&mut self, until: Time) {
+        let early: Vec<_> = self.timers.extract_if(..until, |_, _| true).collect();
+        for (due, lanes) in early {
+            for (group, lane) in lanes {
+                let queue = self.queues.get_mut(&group).and_then(|lanes| lanes.get_mut(&lane));
+                let Some(deadlines) = queue.map(|queue| &mut queue.deadlines) else { continue };
+                let Some(time) = deadlines.remove(&due) else { continue };
+                let up_to = deadlines.entry(until).or_insert_with(|| {
+                    self.timers.entry(until).or_default().push_back((group, lane));
+                    time
+                });
+                *up_to = time.max(*up_to);
+            }
+        }
+    }
+
     pub(super) fn postpone(&mut self, by: Duration) {
         fn shift<T>(by_time: &mut BTreeMap<Time, T>, by: Duration) {
             let entries = std::mem::take(by_time).into_iter();

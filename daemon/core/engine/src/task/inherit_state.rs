@@ -30,6 +30,7 @@ impl Task {
         let bytes = Snapshot {
             times,
             seen: old.seen.clone(),
+            outage: old.graph.context.outage.clone(),
             parts,
             input_since: BTreeMap::new(),
             nodes,
@@ -44,6 +45,7 @@ impl Task {
             let (_, mut from) = snapshot::open(&bytes)?;
             from.read::<usize>()?;
             self.seen = from.read()?;
+            self.graph.context.outage = from.read()?;
             self.graph.context.split = SplitPoints::new(from.read()?, &self.plan);
             self.input_since = from.read()?;
             for (id, old_id) in pairs() {

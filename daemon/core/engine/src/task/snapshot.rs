@@ -19,6 +19,7 @@ impl Task {
         Snapshot {
             times,
             seen: self.seen.clone(),
+            outage: self.graph.context.outage.clone(),
             parts,
             input_since,
             nodes: nodes.collect(),
@@ -42,6 +43,7 @@ impl Task {
             return Err(SnapshotError::OtherNodes);
         }
         self.seen = from.read()?;
+        self.graph.context.outage = from.read()?;
         self.graph.context.split = SplitPoints::new(from.read()?, &self.plan);
         self.input_since = from.read()?;
         for slot in &mut self.graph.slots {

@@ -287,16 +287,11 @@ fn mistakes_are_told_when_the_task_starts() {
     assert_eq!(error.as_deref(), Some(expect));
 }
 
-/// The world at this time. Its InfluxDB is down from 01:00:30 to 01:04:10.
-struct Outages(Time);
-
-impl World for Outages {
-    fn outage(&self, _: &TaskInput, after: Time) -> Option<Outage> {
-        let since = time("01:00:30");
-        let end = Some(time("01:04:10")).filter(|end| *end <= self.0);
-        let outage = Outage { since, reached_elsewhere: since, end, why: "refused".into() };
-        (since <= self.0 && end.is_none_or(|end| after < end)).then_some(outage)
-    }
+/// Tells a task what is known at this time about an outage from 01:00:30 to 01:04:10.
+fn observe_outage(bench: &mut Bench, now: Time) {
+    let end = Some(time("01:04:10")).filter(|end| *end <= now);
+    let outage = Outage { end, ..Outage::begin(time("01:00:30"), "refused".into()) };
+    bench.task.handle_outage(now, Some(&outage).filter(|outage| outage.since <= now), false);
 }
 
 #[test]
@@ -318,7 +313,8 @@ fn the_queries_of_an_outage_are_made_up_and_send_no_repeats() {
         let mut minutes = Vec::new();
         while wait(&bench.task, now) < time(until) {
             now = wait(&bench.task, now);
-            bench.task.handle_timeout(now, &Outages(now));
+            observe_outage(&mut bench, now);
+            bench.task.handle_timeout(now, &Nowhere);
             bench.drain();
             let Some(token) = bench.open.pop() else { continue };
             let (_, end) = bench.log.rsplit_once("09T").expect("the end of the range");
@@ -331,7 +327,7 @@ fn the_queries_of_an_outage_are_made_up_and_send_no_repeats() {
             if now >= time("01:04:10") {
                 now = now.plus(Duration::from_secs(takes));
             }
-            bench.task.handle_answer(now, token, answer, &Outages(now));
+            bench.task.handle_answer(now, token, answer, &Nowhere);
             bench.drain();
         }
         assert_eq!(minutes.join(" "), answered);

@@ -7,24 +7,23 @@ use model::{Duration, Str, Time};
 use tick::TaskType;
 
 use super::{Bench, Nowhere, settings};
-use crate::{Definition, Functions, Outage, Plan, Sending, Settings, TaskInput, World};
+use crate::{Definition, Functions, Outage, Plan, Sending, Settings, World};
 
 /// Writes these lines in each second and lists the output at its end. Returns the task.
 fn play(script: &str, settings: &Settings, seconds: &[&[&str]]) -> (String, Bench) {
     play_through(script, settings, seconds, 0..0)
 }
 
-/// An InfluxDB outage, in milliseconds.
-struct Away(Range<i64>, Time);
+/// What is known at `now` about an outage of InfluxDB, whose times are in milliseconds.
+fn away(times: &Range<i64>, now: Time) -> Option<Outage> {
+    let [since, end] = [times.start, times.end].map(|time| Time(time * 1_000_000));
+    let outage = Outage { end: (end <= now).then_some(end), ..Outage::begin(since, "off".into()) };
+    (since < now && since < end).then_some(outage)
+}
 
-impl World for Away {
-    fn outage(&self, _: &TaskInput, after: Time) -> Option<Outage> {
-        let [since, end] = [self.0.start, self.0.end].map(|time| Time(time * 1_000_000));
-        let is_over = end <= self.1;
-        let is_found = since < self.1 && after < end;
-        let end = is_over.then_some(end);
-        is_found.then(|| Outage { since, reached_elsewhere: since, end, why: "it is off".into() })
-    }
+/// Settings with which writers are expected back within half a second of an outage.
+fn quick_writers() -> Settings {
+    Settings { lateness: Duration(500_000_000), ..settings() }
 }
 
 /// The same with InfluxDB outages.
@@ -32,14 +31,15 @@ fn play_through(
     script: &str,
     settings: &Settings,
     seconds: &[&[&str]],
-    away: Range<i64>,
+    outage: Range<i64>,
 ) -> (String, Bench) {
     let mut bench = Bench::start(script, settings).expect("starts");
     let mut said = String::new();
     for (second, lines) in (0..).zip(seconds) {
         bench.write(lines);
         let now = Time(second * 1_000_000_000 + 5);
-        bench.task.handle_timeout(now, &Away(away.clone(), now));
+        bench.task.handle_outage(now, away(&outage, now).as_ref(), false);
+        bench.task.handle_timeout(now, &Nowhere);
         bench.drain();
         for line in bench.text().lines() {
             let _ = writeln!(said, "{second} {line}");
@@ -156,20 +156,21 @@ fn while_influxdb_is_away_a_deadman_says_so_and_not_who_is_silent() {
             "2 InfluxDB CRITICAL\n4 InfluxDB OK\n",
         ),
     ] {
-        let said = play_through(script, &settings(), seconds, away.clone()).0;
+        let said = play_through(script, &quick_writers(), seconds, away.clone()).0;
         let said = said.replace("raise x ", "").replace(":from1", "").replace(" for task 't'", "");
         assert_eq!(said, wanted, "{away:?}");
     }
 }
 
 /// The events of a `deadman` whose only host is silent from the second second on.
-fn silence_in<W: World>(world: impl Fn(Time) -> W) -> String {
+fn silence_in(world: &dyn World, outage: impl Fn(Time) -> Option<Outage>) -> String {
     let script = "stream|from().groupBy('k')|deadman(0.0, 1s).stateChangesOnly().topic('x')";
-    let mut bench = Bench::start(script, &settings()).expect("starts");
+    let mut bench = Bench::start(script, &quick_writers()).expect("starts");
     for second in 0..9 {
         let now = Time(second * 1_000_000_000 + 5);
         bench.write(if second == 1 { &[A] } else { &[] });
-        bench.task.handle_timeout(now, &world(now));
+        bench.task.handle_outage(now, outage(now).as_ref(), false);
+        bench.task.handle_timeout(now, world);
         bench.drain();
     }
     bench.text().trim().replace(":from1", "").replace(" for task 't'", "")
@@ -177,45 +178,43 @@ fn silence_in<W: World>(world: impl Fn(Time) -> W) -> String {
 
 #[test]
 fn short_outages_that_keep_a_deadman_on_hold_are_reported() {
-    let each_second = |now: Time| Away(now.0 / 1_000_000 - 400..now.0 / 1_000_000 - 100, now);
-    assert_eq!(silence_in(each_second), "raise x InfluxDB CRITICAL");
+    let each_second = |now: Time| away(&(now.0 / 1_000_000 - 400..now.0 / 1_000_000 - 100), now);
+    assert_eq!(silence_in(&Nowhere, each_second), "raise x InfluxDB CRITICAL");
 }
 
 #[test]
 fn an_outage_that_another_alert_reports_is_not_reported_again() {
-    struct Reported(Away);
+    struct Reported;
     impl World for Reported {
-        fn outage(&self, input: &TaskInput, after: Time) -> Option<Outage> {
-            self.0.outage(input, after)
-        }
-
         fn claim_outage_report(&self, _: &Str, _: &Str) -> bool {
             false
         }
     }
-    assert_eq!(silence_in(|now| Reported(Away(1_500..99_000, now))), "");
+    assert_eq!(silence_in(&Reported, |now| away(&(1_500..99_000), now)), "");
 }
 
 #[test]
 fn an_outage_that_only_this_member_has_is_not_reported() {
-    struct OnlyHere(Time);
-    impl World for OnlyHere {
-        fn outage(&self, _: &TaskInput, _: Time) -> Option<Outage> {
-            Some(Outage { since: Time(0), reached_elsewhere: self.0, end: None, why: "off".into() })
-        }
+    let only_here =
+        |now| Some(Outage { reached_elsewhere: now, ..Outage::begin(Time(0), "off".into()) });
+    assert_eq!(silence_in(&Nowhere, only_here), "raise x k=a CRITICAL");
+}
+
+#[test]
+fn only_a_deadman_that_fires_on_silence_alone_recovers_in_an_outage() {
+    // The host is silent, returns just before the outage, and then flushes a backlog.
+    let seconds: &[&[&str]] = &[&[], &[A, A], &[], &[A, A], &[], &[A, A, A, A], &[A, A], &[A, A]];
+    for (deadman, recovery) in [
+        ("deadman(0.0, 1s)", 3),
+        ("deadman(1.0, 1s)", 6),
+        ("deadman(0.0, 1s).warn(lambda: \"emitted\" < 2)", 6),
+    ] {
+        let script = format!("stream|from().groupBy('k')|{deadman}.stateChangesOnly().topic('x')");
+        let said = play_through(&script, &quick_writers(), seconds, 2_700..4_300).0;
+        let hosts: Vec<_> = said.lines().filter(|line| line.contains("k=a")).collect();
+        let recovered = format!("{recovery} raise x k=a:from1 OK");
+        assert_eq!(hosts, ["2 raise x k=a:from1 CRITICAL", &recovered], "{deadman}");
     }
-    let script = "stream|from().groupBy('k')|deadman(0.0, 1s).topic('x')";
-    let mut bench = Bench::start(script, &settings()).expect("starts");
-    for (second, lines) in (0..).zip([&[][..], &[A], &[]]) {
-        let now = Time(second * 1_000_000_000 + 5);
-        bench.write(lines);
-        bench.task.handle_timeout(now, &OnlyHere(now));
-        bench.drain();
-    }
-    assert_eq!(
-        bench.text().trim().replace(":from1", "").replace(" for task 't'", ""),
-        "raise x k=a CRITICAL"
-    );
 }
 
 #[test]

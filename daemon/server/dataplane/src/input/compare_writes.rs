@@ -89,7 +89,7 @@ impl Comparison {
     fn end(&self, from: MemberId, answer: Option<Answer>) {
         let page = match answer {
             Some(Ok(Reply::Log(page))) => {
-                self.sources.write().handle_up_elsewhere(clock::now(), page.influxdb_up_for);
+                self.sources.write().handle_up_elsewhere(clock::both(), page.influxdb_up_for);
                 Some(page)
             }
             Some(Err(Refusal::Removed { .. })) => {

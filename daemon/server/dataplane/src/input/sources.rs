@@ -25,6 +25,8 @@ use crate::influxdb::{InfluxDbs, reply_of};
 pub struct SourcesDriver {
     pub influxdbs: Arc<InfluxDbs>,
     pub ingest: Arc<Ingest>,
+    /// Makes all tasks look at the status of their input.
+    pub recheck_tasks: Box<dyn Fn() + Send + Sync>,
 }
 
 impl SourcesDriver {
@@ -79,6 +81,7 @@ impl SourcesDriver {
                 let mut log = write_log.write();
                 sources.handle_poll(clock::both(), outcome, &mut log);
             }
+            Output::CheckTasks => (self.recheck_tasks)(),
             Output::Notice(notice) => notice::log(notice),
         }
     }

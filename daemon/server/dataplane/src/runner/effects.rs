@@ -6,9 +6,7 @@ use std::time::Duration;
 
 use alert::{Event, EventState, TopicReader};
 use connect::response::{MemoryReservation, head};
-use engine::{
-    Answer, Destination, HttpPost, Inhibitors, NodeRequest, Outage, TaskInput, World, Write,
-};
+use engine::{Answer, Destination, HttpPost, Inhibitors, NodeRequest, World, Write};
 use member::{Input, Member};
 use model::{Str, Time};
 use notify::{AlertUpdate, DeliveryRecord, DeliveryState};
@@ -19,9 +17,9 @@ use tokio::sync::mpsc;
 use super::workers::{CrashedTask, Host, Job, RequestId, RunningTask, Worker};
 use crate::PROBLEMS_TOPIC;
 use crate::cluster::member_handle::{MemberHandle, QueuedEvents};
-use crate::influxdb::InfluxDbs;
 use crate::influxdb::cluster_writer::{ClusterWriter, is_writer_of};
 use crate::influxdb::query::query;
+use crate::influxdb::{InfluxDbs, SharedSources};
 use crate::input::ingest::Ingest;
 use crate::input::loopback::LoopbackPoints;
 use crate::input::loopback::quota::LoopbackQuota;
@@ -201,10 +199,6 @@ impl World for TaskHost {
         last.filter(|time| *time <= clock::now())
     }
 
-    fn outage(&self, input: &TaskInput, since: Time) -> Option<Outage> {
-        self.influxdbs.sources.read().outage(clock::now(), input, since)
-    }
-
     fn claim_outage_report(&self, audience: &Str, id: &Str) -> bool {
         let has_handler = |member: &Member| member.handlers_of(PROBLEMS_TOPIC).next().is_some();
         let is_reported_as_problem = self.member.look_blocking(has_handler).unwrap_or(false);
@@ -285,6 +279,10 @@ impl Host for TaskHost {
 
     fn copied(&self, task: &RunningTask) {
         self.cluster_writer.forget(task.id());
+    }
+
+    fn sources(&self) -> &SharedSources {
+        &self.influxdbs.sources
     }
 
     fn log(&self) -> &SharedLog {

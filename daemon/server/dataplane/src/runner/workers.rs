@@ -36,6 +36,7 @@ use self::account::{Round, Stopwatch};
 use self::job_queue::{JobQueue, REST, UrgentInbox};
 use self::turns::Reader;
 use super::udf::Agent;
+use crate::influxdb::SharedSources;
 use crate::input::ingest::Inbox;
 use crate::input::loopback::LoopbackPoints;
 use crate::input::task_queue::TaskQueue;
@@ -139,6 +140,7 @@ pub trait Host: World + Send + Sync {
     /// Reports that a task has panicked and is gone.
     fn crashed(&self, task: CrashedTask);
     fn log(&self) -> &SharedLog;
+    fn sources(&self) -> &SharedSources;
 }
 
 /// A handle on a worker thread; it ends with [`Job::End`].
@@ -419,7 +421,9 @@ impl Loop {
         self.stopwatch.start(now.elapsed);
         let host = &*self.host;
         {
+            let sources = host.sources().read();
             let log = host.log().read();
+            running.replica.handle_status(now, &sources.status(now, running.replica.input()));
             running.replica.check(now.into(), &log);
             running.replica.wait_for_writes_after(self.distributed, &log);
         }

@@ -1,19 +1,24 @@
 //! `deadman` during an InfluxDB outage: silent groups are not reported, and one event reports an
 //! outage that has lasted for a whole interval.
 //!
-//! Counts are ignored until writers have had the time to return. In a stream task, outages shorter
-//! than a tenth of the interval do not matter, and nor do those that only this member has, because
-//! the task copies the counts of another one then. If points keep arriving without InfluxDB, counts
-//! are evaluated as usual, so a dead host cannot go unreported forever.
+//! Until writers have had the time to return, no group starts firing. With a threshold of zero, a
+//! group that has points recovers. With a higher one, each group keeps its level until an interval
+//! is undisturbed, because the outage lowers one count and the backlog inflates the next.
+//!
+//! In a stream task, outages that take up less than a tenth of the interval do not matter, and nor
+//! do those that only this member has, because the task copies the counts of another one then. If
+//! points keep arriving without InfluxDB, counts are evaluated as usual, so a dead host cannot go
+//! unreported forever.
 
-use model::{Duration, Group, Point, Str, Tags, Time, Value};
+use model::{BatchPoint, Duration, Fields, Group, Point, Str, Tags, Time, Value};
+use tick::TaskType;
 
 use super::Alert;
 use super::run::AlertNode;
-use crate::graph::Out;
+use crate::Outage;
+use crate::graph::{Out, Sending};
 use crate::message::GroupedPoint;
 use crate::node::{RunningNode as _, StartContext};
-use crate::{Outage, TaskInput};
 
 /// The field with the reason for the outage; empty if there is none.
 const REASON: &str = "influxdb";
@@ -24,9 +29,13 @@ const MESSAGE: &str = "{{ if eq .Level \"OK\" }}InfluxDB is back, or points arri
 /// Decides which point counts of a `deadman` are evaluated.
 pub(super) struct OutageWatch {
     interval: Duration,
-    /// A group can be reported as silent when InfluxDB has been back for this long.
+    /// A count is evaluated when InfluxDB has been back for this long.
     grace: Duration,
-    input: TaskInput,
+    /// See [`crate::Plan::writer_delay`].
+    writer_delay: Duration,
+    /// See [`Alert::fires_only_on_silence`].
+    fires_only_on_silence: bool,
+    is_batch: bool,
     /// The id of the events about InfluxDB.
     id: Str,
     /// Who gets them: the topic, or the `id` if the script has handlers of its own.
@@ -61,11 +70,13 @@ impl OutageWatch {
             ..Alert::new()
         };
         let alert = AlertNode::start(alert.into(), start)?;
-        let input = start.plan.input(start.settings);
+        let fires_only_on_silence = deadman.fires_only_on_silence();
         Ok(Some(Self {
             interval,
-            grace: grace(interval, &input, start),
-            input,
+            grace: grace(interval, fires_only_on_silence, start),
+            writer_delay: start.plan.writer_delay(start.settings),
+            fires_only_on_silence,
+            is_batch: start.plan.task_type() == TaskType::Batch,
             id,
             audience,
             alert,
@@ -79,22 +90,18 @@ impl OutageWatch {
     pub(super) fn admits(&mut self, count: &GroupedPoint, out: &mut Out<'_>) -> bool {
         let Point { time, fields, .. } = &*count.point;
         let is_silent = fields.get("emitted").and_then(Value::as_float) == Some(0.0);
-        // In a batch task, a single failed query makes all counts 0.
-        let matters = |outage: &Outage| {
-            let length = outage.end.unwrap_or(*time).since(outage.reached_elsewhere);
-            matches!(self.input, TaskInput::Queries(_)) || length >= Duration(self.interval.0 / 10)
-        };
-        // A count that is merely low may lack the points of any part of its interval.
-        let reach = if is_silent { self.grace } else { self.grace.max(self.interval) };
-        let outage = out.outage(&self.input, time.minus(reach)).filter(matters);
+        let outage =
+            out.outage(time.minus(self.grace)).filter(|outage| self.matters(outage, *time));
         let Some(outage) = outage.filter(|outage| !self.is_bypassed(outage, *time, is_silent))
         else {
             self.ignored_since = None;
-            self.report(count, Str::default(), out);
+            self.report(*time, fields, Str::default(), out);
             return true;
         };
 
-        if is_silent {
+        // While a task reads a gap, its counts can be older than the outage.
+        let has_begun = outage.since <= *time;
+        if is_silent && has_begun {
             self.ignored_since.get_or_insert(*time);
         }
         // One short outage after another keeps a `deadman` on hold, too.
@@ -102,17 +109,40 @@ impl OutageWatch {
             .ignored_since
             .is_some_and(|since| since.plus(self.interval).plus(self.grace) < outage.since);
         if is_silent && (keeps_failing || self.is_long(&outage, *time)) {
-            self.report(count, outage.why, out);
-        } else if outage.end.is_some() && !keeps_failing {
-            self.report(count, Str::default(), out);
+            self.report(*time, fields, outage.why, out);
+        } else if !outage.lasts_beyond(*time) && !keeps_failing {
+            self.report(*time, fields, Str::default(), out);
         }
-        false
+        self.fires_only_on_silence && !is_silent
+    }
+
+    /// True if an outage can have distorted the count at this time.
+    fn matters(&self, outage: &Outage, time: Time) -> bool {
+        let mut disturbed = outage.length(time);
+        // The time that writers take to return lowers a count, but cannot bring it down to zero.
+        if !self.fires_only_on_silence && outage.has_stopped_writers(time) {
+            disturbed.0 += self.writer_delay.0;
+        }
+        // In a batch task, a single failed query makes all counts 0.
+        self.is_batch || disturbed.0 >= self.interval.0 / 10
+    }
+
+    /// Reports an outage that has lasted for a whole interval, although there are no counts.
+    pub(super) fn report_ongoing(&mut self, out: &mut Out<'_>) {
+        let time = out.now().truncate(self.interval);
+        let is_due = |outage: &Outage| self.is_long(outage, time) && self.matters(outage, time);
+        if let Some(outage) = out.outage(time).filter(is_due) {
+            let fields = [("emitted".into(), Value::Float(0.0))].into_iter().collect();
+            self.report(time, &fields, outage.why, out);
+        }
     }
 
     /// Reports once for each interval why InfluxDB is unavailable. An empty reason ends the alert.
-    fn report(&mut self, count: &GroupedPoint, reason: Str, out: &mut Out<'_>) {
-        let Point { time, fields, .. } = &*count.point;
-        if self.reported.replace(*time) == Some(*time) {
+    /// `time` and `fields` are those of a count.
+    fn report(&mut self, time: Time, fields: &Fields, reason: Str, out: &mut Out<'_>) {
+        // The counts of a gap come after the reports from the wait for its points.
+        let is_outdated = out.sending() != Sending::All && Some(time) < self.reported;
+        if is_outdated || self.reported.replace(time) == Some(time) {
             return;
         }
         if !reason.is_empty() && !out.claim_outage_report(&self.audience, &self.id) {
@@ -121,8 +151,9 @@ impl OutageWatch {
             return;
         }
         let fields = fields.with(REASON.into(), Value::Str(reason));
-        let point = Point { tags: Tags::empty(), fields, ..(*count.point).clone() };
-        self.alert.point(&GroupedPoint { point: point.into(), group: Group::none() }, out);
+        let row = BatchPoint { fields, tags: Tags::empty(), time };
+        let point = out.new_point(&"stats".into(), &Group::none(), row);
+        self.alert.point(&point, out);
     }
 
     /// True if the outage goes on, and has lasted for the whole interval that ends at `time`.
@@ -145,15 +176,18 @@ impl OutageWatch {
 }
 
 /// The value of [`OutageWatch::grace`].
-fn grace(interval: Duration, input: &TaskInput, start: &StartContext<'_>) -> Duration {
-    let longest = Duration(interval.0.saturating_mul(2));
-    if matches!(input, TaskInput::Queries(_)) {
-        // A query may ask for the data of the previous interval.
-        return longest;
+fn grace(interval: Duration, fires_only_on_silence: bool, start: &StartContext<'_>) -> Duration {
+    let writers = start.plan.writer_delay(start.settings).0;
+    let two_intervals = interval.0.saturating_mul(2);
+    if start.plan.task_type() == TaskType::Batch {
+        // Queries wait for the writers, and may then ask for the data of the previous interval.
+        return Duration(two_intervals.saturating_add(writers));
     }
+
     // Both the interval and the lateness are meant to span two flushes of a writer.
     let flush = interval.max(start.lateness()).0 / 2;
-    let combines = start.plan.stages().iter().flatten().flatten().any(|role| role.combines);
-    let wait = if combines { start.lateness().0 } else { 0 };
-    Duration(flush + wait).min(longest)
+    let held = if start.plan.combines_series() { start.lateness().0 } else { 0 };
+    let returned = flush.saturating_add(held).min(two_intervals).max(writers);
+    let undisturbed = interval.0.saturating_add(writers);
+    Duration(if fires_only_on_silence { returned } else { returned.max(undisturbed) })
 }

@@ -185,6 +185,11 @@ impl AlertNode {
         }
     }
 
+    /// See [`crate::Task::report_outage`].
+    pub(crate) fn report_outage(&mut self, out: &mut Out<'_>) {
+        self.outage.iter_mut().for_each(|outage| outage.report_ongoing(out));
+    }
+
     /// Lets the next data of a group take its level from the topics.
     pub(super) fn forget_level(&mut self, group: &Group) {
         self.states.remove(group);

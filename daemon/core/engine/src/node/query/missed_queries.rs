@@ -1,17 +1,17 @@
 //! Makes up the queries that fell due while InfluxDB was unreachable.
 //!
-//! If a query fails in an outage, the node waits until the outage is over. Then it makes the missed
-//! queries in order. If one of them fails, or they take too long, it skips to the present.
+//! The node makes no query during an outage, nor until writers have had the time to deliver their
+//! buffers. Then it makes the missed queries in order. If one of them fails, or they take too long,
+//! it skips to the present.
 
-use model::{Duration, Str, Time};
+use model::{Duration, Time};
 
 use super::Next;
 use super::schedule::Schedule;
-use crate::TaskInput;
 use crate::graph::{Out, Sending};
 
-/// Writers get this long to send their buffers when InfluxDB is back: three flushes of Telegraf.
-const REFILL: Duration = Duration::from_secs(30);
+/// How often the node checks whether an outage has ended.
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The longest time that the node spends on missed queries before it skips to the present. Late is
 /// better than lost, so it is as long as a queue may make a stream task wait.
@@ -19,7 +19,8 @@ const BUDGET: Duration = Duration::from_secs(300);
 
 /// Chooses the next query.
 pub(super) struct Recovery {
-    influxdb: Str,
+    /// See [`crate::Plan::writer_delay`].
+    writer_delay: Duration,
     /// Older queries are not made up.
     max_age: Duration,
     /// While queries are made up: when the [`BUDGET`] is spent.
@@ -27,12 +28,31 @@ pub(super) struct Recovery {
 }
 
 impl Recovery {
-    pub(super) fn new(influxdb: &Str, max_age: Duration) -> Self {
-        Self { influxdb: influxdb.clone(), max_age, deadline: None }
+    pub(super) fn new(writer_delay: Duration, max_age: Duration) -> Self {
+        Self { writer_delay, max_age, deadline: None }
     }
 
     pub(super) fn is_making_up(&self) -> bool {
         self.deadline.is_some()
+    }
+
+    /// True if the query for `tick` was missed, and so sends only changes of level. One that has
+    /// only waited for the writers was not.
+    pub(super) fn was_missed(&self, tick: Time, out: &Out<'_>) -> bool {
+        let outage = out.outage(tick.minus(self.writer_delay));
+        let has_only_waited = outage.is_some_and(|outage| !outage.lasts_beyond(tick));
+        self.is_making_up() && !has_only_waited
+    }
+
+    /// The time at which to look again, if queries have to wait.
+    pub(super) fn wait(&self, out: &Out<'_>) -> Option<Time> {
+        // In virtual time, the task has already waited.
+        if self.max_age.0 == 0 || out.sending() != Sending::All {
+            return None;
+        }
+        let now = out.now();
+        let outage = out.outage(now.minus(self.writer_delay))?;
+        Some(outage.end.map_or(now.plus(CHECK_INTERVAL), |end| end.plus(self.writer_delay)))
     }
 
     pub(super) fn after_failure(
@@ -44,7 +64,7 @@ impl Recovery {
     ) -> Next {
         let was_live = !self.is_making_up() && out.sending() == Sending::All;
         self.deadline = None;
-        if was_live && self.max_age.0 > 0 && out.outage(&self.input(), sent).is_some() {
+        if was_live && self.max_age.0 > 0 && out.outage(sent).is_some() {
             return Next::Influxdb { tick, check_at: out.now() };
         }
         latest(schedule, tick, out.now())
@@ -53,10 +73,8 @@ impl Recovery {
     /// Begins with the query for `tick` if InfluxDB has been back for long enough.
     pub(super) fn check(&mut self, schedule: &Schedule, tick: Time, out: &mut Out<'_>) -> Next {
         let now = out.now();
-        // A `deadman` would take a wait of more than one interval for silence.
-        let wait = schedule.after(tick).map_or(REFILL, |next| next.since(tick).min(REFILL));
-        if let Some(outage) = out.outage(&self.input(), now.minus(wait)) {
-            return Next::Influxdb { tick, check_at: outage.end.unwrap_or(now).plus(wait) };
+        if let Some(check_at) = self.wait(out) {
+            return Next::Influxdb { tick, check_at };
         }
         self.deadline = Some(now.plus(BUDGET));
         let oldest = now.minus(self.max_age);
@@ -88,10 +106,6 @@ impl Recovery {
             ));
         }
         latest(schedule, tick, now)
-    }
-
-    fn input(&self) -> TaskInput {
-        TaskInput::Queries(vec![self.influxdb.clone()])
     }
 }
 

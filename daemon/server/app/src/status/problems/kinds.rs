@@ -287,6 +287,7 @@ fn failing_polls(seen: &Observation<'_>) -> Vec<Symptom> {
     let found = troubles.into_iter().map(|((database, policy), error)| {
         let (what, remedy) = match error {
             PollError::Query(_) => ("fails", "check that it exists, that the login may read it, and the load of InfluxDB; or let Telegraf push its points (docs/telegraf.md)"),
+            PollError::ClockBehind => ("fails", "correct the clock, and keep it synchronised with NTP"),
             PollError::TooLarge | PollError::TooSlow => ("cannot keep up", "let Telegraf push its points to the members: see docs/telegraf.md"),
         };
         let text = format!("polling {database}.{policy} {what}: {error}");

@@ -26,11 +26,17 @@ struct StalledHost {
     member: MemberHandle,
     raised: AtomicUsize,
     log: SharedLog,
+    sources: SharedSources,
 }
 
 impl StalledHost {
     fn new(member: MemberHandle) -> Arc<Self> {
-        Arc::new(Self { member, raised: AtomicUsize::new(0), log: SharedLog::default() })
+        Arc::new(Self {
+            member,
+            raised: AtomicUsize::new(0),
+            log: SharedLog::default(),
+            sources: SharedSources::default(),
+        })
     }
 }
 
@@ -63,6 +69,10 @@ impl Host for StalledHost {
     fn copied(&self, _: &RunningTask) {}
 
     fn crashed(&self, _: CrashedTask) {}
+
+    fn sources(&self) -> &SharedSources {
+        &self.sources
+    }
 
     fn log(&self) -> &SharedLog {
         &self.log

@@ -1,0 +1,84 @@
+//! What a task needs to know about InfluxDB, and how long it waits for it after a restart.
+//!
+//! A task that was down doesn't read its gap before InfluxDB answers. If it could mistake a writer
+//! that is still reconnecting for a silent or missing host, it also waits for the writers.
+
+use std::time::Duration;
+
+use engine::{Outage, TaskInput};
+use member::Now;
+
+use super::{Output, Replica};
+use crate::timing::{HEAD_START, MAX_WAIT, MAX_WAIT_FOR_WRITERS};
+use crate::{Gap, Instant};
+
+/// What a member knows about the InfluxDBs behind the input of a task.
+#[derive(Clone, Debug, Default)]
+pub struct SourceStatus {
+    /// The latest outage that the member has observed.
+    pub outage: Option<Outage>,
+    /// `None` while InfluxDB doesn't answer this member, or while polls fail. Otherwise, for how long
+    /// it has been answering this member or another one.
+    pub readable_for: Option<Duration>,
+}
+
+impl Replica {
+    /// Where the task gets its data.
+    pub fn input(&self) -> &TaskInput {
+        &self.input
+    }
+
+    /// Takes the current status of [`Replica::input`]. Call it before each [`Replica::check`].
+    pub fn handle_status(&mut self, now: Now, status: &SourceStatus) {
+        let delay = self.spec.writer_delay().to_std();
+        self.writers_back = status.readable_for.map(|time| Instant::from(now) + delay - time);
+        let task = &mut self.state.task;
+        let was_ongoing = task.outage().is_some_and(|outage| outage.end.is_none());
+        task.handle_outage(now.wall, status.outage.as_ref(), status.readable_for.is_some());
+
+        // Polls go back no further than a read does.
+        let earliest = now.wall.minus(self.spec.catch_up);
+        if let Some(&Outage { since, end: Some(_), .. }) = task.outage()
+            && was_ongoing
+            && since < earliest
+            && self.polls.is_some()
+            && self.is_live()
+        {
+            self.outputs.push_back(Output::Gap(Gap::too_old(since, earliest)));
+        }
+    }
+
+    /// True if polls have been failing, so that the task lacks points from before its clock.
+    pub(super) fn lacks_polled_points(&self) -> bool {
+        let clock = self.clock.wall;
+        self.state.task.seen.needs_polling && self.state.watermark(&self.spec, clock) < clock
+    }
+
+    /// The time from which a task that went on without a copy at `started` may read what it lacks.
+    /// [`Instant::NEVER`] if that isn't known yet.
+    pub(super) fn ready_to_read(&self, started: Instant) -> Instant {
+        // A task that is fed directly will find nothing in InfluxDB.
+        if self.inbox.is_fed_locally() || self.state.task.seen.is_fed_directly {
+            return started;
+        }
+        let after_first_write =
+            |time| self.inbox.first_time().map_or(Instant::NEVER, |at| at + time);
+
+        // The first poll comes before the read, so that no point is stored between the two.
+        let awaits_poll = self.polls.is_some_and(|polls| polls.until.is_none());
+        let Some(writers_back) = self.writers_back.filter(|_| !awaits_poll) else {
+            // Points that arrive without InfluxDB must not wait for it for long.
+            return after_first_write(MAX_WAIT);
+        };
+
+        let ready = if self.spec.reads_results {
+            // The task that writes those results may wait for the writers, and then catches up.
+            writers_back.max(started) + HEAD_START
+        } else if self.spec.plan.needs_all_writers() {
+            writers_back
+        } else {
+            started
+        };
+        ready.min(after_first_write(MAX_WAIT_FOR_WRITERS))
+    }
+}
