@@ -9,6 +9,7 @@
 //! [`Events`].
 
 mod availability;
+mod catch_up_wait;
 mod corrections;
 mod deliver;
 mod delivery_order;

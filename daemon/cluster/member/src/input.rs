@@ -84,6 +84,9 @@ pub enum Input {
     EndAlerts(Ending),
     /// A local task has fallen behind, has taken over its state, or its windows have filled.
     TaskProgressed(Str, TaskProgress),
+    /// A local task is live for the first time since it started. This input comes after the events
+    /// that the task raised while it caught up.
+    TaskCaughtUp(Str),
     /// A local task goes on while this member is cut off, or has since learned whether its events
     /// of that time were true.
     TaskConfirmed(Str, Confirmation),

@@ -116,6 +116,7 @@ impl Member {
             Input::TaskEdited(edit) => self.events.edit_task(&edit),
             Input::EndAlerts(ending) => self.events.end(&ending),
             Input::TaskProgressed(id, progress) => self.events.set_progress(&id, progress),
+            Input::TaskCaughtUp(id) => self.events.task_caught_up(id),
             Input::TaskConfirmed(id, confirmation) => self.task_confirmed(id, confirmation),
             Input::CutOff(is_cut_off) => self.set_cut_off(is_cut_off),
             Input::Slow(slowness) => self.set_slowness(slowness),

@@ -64,6 +64,9 @@ pub enum Output {
     FellBehind(Cause),
     /// The task has another state now. Ignore the responses to its earlier requests.
     Copied,
+    /// The task is live for the first time. This follows all effects of catching up, and
+    /// [`Input::TaskCaughtUp`] must reach the member after them.
+    CaughtUp,
 }
 
 /// A task on one member, as a state machine without I/O.
@@ -107,6 +110,8 @@ pub struct Replica {
     is_unconfirmed: bool,
     /// The progress that the member was last told.
     reported: TaskProgress,
+    /// True once [`Output::CaughtUp`] has been returned.
+    has_caught_up: bool,
     lag: Lag,
     outputs: VecDeque<Output>,
 }
@@ -164,6 +169,7 @@ impl Replica {
             loaded: None,
             is_unconfirmed: false,
             reported: TaskProgress::READY,
+            has_caught_up: false,
             lag: Lag::default(),
             outputs: VecDeque::new(),
         };
@@ -369,7 +375,15 @@ impl Replica {
             // Most tasks have outputs only when they start.
             self.outputs.shrink_to_fit();
         }
-        output.or_else(|| effect().map(Output::Effect))
+        output.or_else(|| effect().map(Output::Effect)).or_else(|| self.poll_caught_up())
+    }
+
+    fn poll_caught_up(&mut self) -> Option<Output> {
+        if self.has_caught_up || !matches!(self.phase, Phase::Running) {
+            return None;
+        }
+        self.has_caught_up = true;
+        Some(Output::CaughtUp)
     }
 
     fn report_warm(&mut self) {

@@ -73,6 +73,9 @@ pub struct Facts<'a> {
     pub acknowledgements: &'a Acknowledgements,
     /// The last state of an id in a topic, as an event.
     pub state: &'a dyn Fn(&Str, &Str) -> Option<Arc<Event>>,
+    /// If reminders and escalations are waiting for this task to catch up after a restart, the
+    /// latest end of that wait.
+    pub catch_up_deadline: &'a dyn Fn(&str) -> Option<Time>,
 }
 
 #[derive(Clone, Debug, PartialEq)]

@@ -165,6 +165,7 @@ impl Receivers {
             silences: &self.silences,
             acknowledgements: &self.acknowledgements,
             state: &|topic, id| self.topics.last_event(topic, id, Position::FIRST),
+            catch_up_deadline: &|_| None,
         };
         input(&mut self.reporter, &facts)
     }

@@ -9,6 +9,7 @@ use model::{MemberId, Str, Time};
 use notify::{Release, ReleaseReason, Silences};
 use rpc::{AnnouncedTask, TaskProgress};
 
+use super::catch_up_wait::CatchUpWait;
 use super::slow_members::SlowMembers;
 use super::unconfirmed::Unconfirmed;
 use crate::input::Now;
@@ -40,6 +41,7 @@ pub(crate) struct DeliveryOrder {
     not_before: Duration,
     pub(crate) silences: Silences,
     pub(super) unconfirmed: Unconfirmed,
+    pub(super) catch_up_wait: CatchUpWait,
     now: Now,
 }
 
@@ -79,6 +81,7 @@ impl DeliveryOrder {
             not_before: Duration::ZERO,
             silences: Silences::default(),
             unconfirmed: Unconfirmed::default(),
+            catch_up_wait: CatchUpWait::new(now),
             now,
         }
     }

@@ -12,10 +12,12 @@ use dedup::QueueId;
 use model::{Duration, MemberId, Str, Time};
 use notify::{
     Acknowledgement, Acknowledgements, End, Facts, Finished, Handlers, Message, Reporter,
-    ReporterOutput, SavedAlert, Silences, WaitReason,
+    ReporterOutput, SavedAlert, WaitReason,
 };
 
+use super::delivery_order::DeliveryOrder;
 use super::states::States;
+use crate::input::Now;
 
 /// An acknowledgement whose alert no topic has is deleted after this time.
 const ORPHAN_AGE: Duration = Duration::from_secs(24 * 3600);
@@ -41,20 +43,20 @@ pub(crate) struct GroupMessages {
 /// The [`Facts`] that belong to other parts of the member.
 #[derive(Clone, Copy)]
 pub(super) struct Context<'a> {
-    now: Time,
+    now: Now,
     handlers: &'a Handlers,
     states: &'a States,
-    silences: &'a Silences,
+    order: &'a DeliveryOrder,
 }
 
 impl<'a> Context<'a> {
     pub(super) fn new(
-        now: Time,
+        now: Now,
         handlers: &'a Handlers,
         states: &'a States,
-        silences: &'a Silences,
+        order: &'a DeliveryOrder,
     ) -> Self {
-        Self { now, handlers, states, silences }
+        Self { now, handlers, states, order }
     }
 
     fn with_facts<T>(
@@ -66,10 +68,11 @@ impl<'a> Context<'a> {
         read(&Facts {
             handlers: self.handlers,
             inhibitions: topics.inhibitions(),
-            now: self.now,
-            silences: self.silences,
+            now: self.now.wall,
+            silences: &self.order.silences,
             acknowledgements,
             state: &|topic, id| self.states.last_event(topic, id),
+            catch_up_deadline: &|task| self.order.catch_up_wait.deadline(self.now, task),
         })
     }
 }
@@ -161,7 +164,7 @@ impl GroupMessages {
             Some(event) => context.with_facts(&self.acknowledgements, |facts| {
                 self.reporter.observe(facts, event);
             }),
-            None => self.reporter.forget(context.now, topic, id),
+            None => self.reporter.forget(context.now.wall, topic, id),
         }
     }
 
@@ -243,7 +246,7 @@ impl GroupMessages {
             context.with_facts(&self.acknowledgements, |facts| self.reporter.compose(facts, key));
         let Some(message) = message else {
             self.attempted.remove(&queue);
-            self.postpone(queue, context.now);
+            self.postpone(queue, context.now.wall);
             return None;
         };
         let event = Arc::new(message.event.clone());

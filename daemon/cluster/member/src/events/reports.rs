@@ -22,15 +22,13 @@ use crate::persist::Record;
 
 impl Events {
     pub(crate) fn wait_reason(&self, handler: &HandlerName, id: &Str) -> Option<WaitReason> {
-        let context =
-            Context::new(self.now.wall, &self.handlers, &self.states, &self.order.silences);
+        let context = Context::new(self.now, &self.handlers, &self.states, &self.order);
         self.group_messages.wait_reason(context, handler, id)
     }
 
     pub(super) fn find_due_messages(&mut self) {
         if self.order.may_report() {
-            let context =
-                Context::new(self.now.wall, &self.handlers, &self.states, &self.order.silences);
+            let context = Context::new(self.now, &self.handlers, &self.states, &self.order);
             self.group_messages.handle_timeout(context);
         }
     }
@@ -41,8 +39,7 @@ impl Events {
         self.group_messages.follow_inhibitions(self.now.wall, &self.states);
         let is_unrouted = self.unrouted.contains(topic, id);
         if is_unrouted || self.group_messages.reporter().watches(topic) {
-            let context =
-                Context::new(self.now.wall, &self.handlers, &self.states, &self.order.silences);
+            let context = Context::new(self.now, &self.handlers, &self.states, &self.order);
             self.group_messages.observe(context, topic, id, state.as_ref());
         }
         if is_unrouted {
@@ -139,8 +136,7 @@ impl Events {
     /// The first state of an event at a handler with `notify`, for the history.
     pub(super) fn reported_record(&self, event: &Event, handler: Str) -> DeliveryRecord {
         let name = HandlerName { topic: event.topic.clone(), handler };
-        let context =
-            Context::new(self.now.wall, &self.handlers, &self.states, &self.order.silences);
+        let context = Context::new(self.now, &self.handlers, &self.states, &self.order);
         let is_matched = self.group_messages.is_for(context, &name, event);
         let is_firing = is_matched && event.body.level != Level::Ok;
         // An event whose state came from another member first looks like a repeat of itself.
@@ -162,8 +158,7 @@ impl Events {
 
     /// Replaces a placeholder by its message. Returns `None` if there is nothing to say any more.
     pub(super) fn compose(&mut self, queue: QueueId) -> Option<Arc<Event>> {
-        let context =
-            Context::new(self.now.wall, &self.handlers, &self.states, &self.order.silences);
+        let context = Context::new(self.now, &self.handlers, &self.states, &self.order);
         let message = self.group_messages.compose(context, queue);
         self.record_dropped_news(queue);
         if message.is_none() {

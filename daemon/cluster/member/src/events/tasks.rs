@@ -46,6 +46,10 @@ impl Events {
         }
     }
 
+    pub(crate) fn task_caught_up(&mut self, id: Str) {
+        self.order.catch_up_wait.note_caught_up(self.now, id);
+    }
+
     pub(crate) fn task_failed(&mut self, id: Str) {
         let is_news = self.availability.add_failure(id);
         if is_news {

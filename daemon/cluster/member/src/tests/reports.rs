@@ -95,6 +95,48 @@ fn kills_of_all_members_reset_no_timer_and_repeat_no_message() {
     }
 }
 
+/// A cluster that has just restarted after a downtime in which a notification became due.
+fn restarted_when_due(notify: &str) -> World {
+    let mut world = cluster(notify);
+    raise(&mut world, &ALL, "a1", Level::Critical);
+    world.run(MINUTE);
+    messages(&mut world);
+    for member in ALL {
+        world.kill(member);
+    }
+    world.run(20 * MINUTE);
+    restart_all(&mut world, false);
+    world
+}
+
+const ESCALATION_AND_REMINDER: [&str; 2] = [r#"{"after": "15m"}"#, r#"{"repeat": "15m"}"#];
+
+#[test]
+fn after_a_restart_escalations_and_reminders_wait_a_minute_for_their_task() {
+    for notify in ESCALATION_AND_REMINDER {
+        let mut world = restarted_when_due(notify);
+        world.run(59 * SECOND);
+        assert_eq!(messages(&mut world), [], "{notify}");
+        world.run(2 * SECOND);
+        assert_eq!(messages(&mut world), [(Level::Critical, 1)], "{notify}");
+    }
+}
+
+#[test]
+fn a_task_that_has_caught_up_releases_its_escalations_and_reminders() {
+    for notify in ESCALATION_AND_REMINDER {
+        let mut world = restarted_when_due(notify);
+        world.run(20 * SECOND);
+        for (task, expect) in [("other", 0), ("t", 1)] {
+            for member in ALL {
+                world.input(member, Input::TaskCaughtUp(task.into()));
+            }
+            world.run(2 * SECOND);
+            assert_eq!(messages(&mut world).len(), expect, "{notify} after task {task}");
+        }
+    }
+}
+
 #[test]
 fn restarts_delay_no_escalation_beside_another_handler() {
     for other in ["a", "z"] {

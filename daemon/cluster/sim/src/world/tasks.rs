@@ -409,6 +409,7 @@ impl World {
                 self.task_mut(n, task).copies += 1;
                 self.decided.add("copied", 1);
             }
+            Output::CaughtUp => self.input(n, Input::TaskCaughtUp(task.clone())),
         }
     }
 }

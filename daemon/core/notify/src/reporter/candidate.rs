@@ -4,12 +4,16 @@ use std::fmt;
 use std::sync::Arc;
 
 use alert::{Event, HandlerName, Level, ReportedAlert};
-use model::{Str, Time};
+use model::{Duration, Str, Time};
 use serde::{Deserialize, Serialize};
 
 use super::Facts;
 use crate::route::responsible_for;
 use crate::{Handler, Policy};
+
+/// Interval between checks of an alert that waits for its task. Checking all groups whenever a task
+/// has caught up would cost far more, because a member can start thousands of tasks.
+const CATCH_UP_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// An alert that a handler with `notify` matches, with its timers.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -77,6 +81,9 @@ pub enum WaitReason {
     Recovering,
     /// `after` ends at this time.
     Escalation(Time),
+    /// The member has restarted, and the alert's task has yet to catch up. The next check is at
+    /// this time.
+    CatchingUp(Time),
     /// `wait` ends at this time.
     Wait(Time),
     /// `interval` ends at this time.
@@ -262,7 +269,20 @@ impl Candidate {
         let since = if self.is_suspended { facts.now } else { self.since };
         let escalation = policy.after.map(|after| since.plus(after));
         let escalation = escalation.filter(|at| reported == Level::Ok && *at > facts.now);
-        situation.muted(&self.event).or(escalation.map(WaitReason::Escalation))
+        // An escalation that was released before a restart is owed, whatever the task finds.
+        let would_escalate =
+            policy.after.is_some() && reported == Level::Ok && self.released.is_none();
+        let catch_up = self.catch_up_check(facts).filter(|_| would_escalate);
+        situation
+            .muted(&self.event)
+            .or(escalation.map(WaitReason::Escalation))
+            .or(catch_up.map(WaitReason::CatchingUp))
+    }
+
+    /// When to check again, if the alert's task has yet to catch up after a restart.
+    pub(super) fn catch_up_check(&self, facts: &Facts<'_>) -> Option<Time> {
+        let deadline = (facts.catch_up_deadline)(&self.event.body.data.task)?;
+        Some(deadline.min(facts.now.plus(CATCH_UP_CHECK_INTERVAL)))
     }
 
     /// Starts or suspends the alert's timers, and sets or clears [`Self::due`]. Returns true after
@@ -348,9 +368,11 @@ impl WaitReason {
     /// When it may be over, if time alone can end it.
     pub fn until(&self) -> Option<Time> {
         match self {
-            Self::Silenced(at) | Self::Escalation(at) | Self::Wait(at) | Self::Interval(at) => {
-                Some(*at)
-            }
+            Self::Silenced(at)
+            | Self::Escalation(at)
+            | Self::CatchingUp(at)
+            | Self::Wait(at)
+            | Self::Interval(at) => Some(*at),
             Self::LeftToOther(_, until) | Self::OffDuty(until) => *until,
             Self::Inhibited(_) | Self::Acknowledged(_) | Self::Recovering | Self::Delivery => None,
         }
@@ -359,7 +381,7 @@ impl WaitReason {
 
 impl fmt::Display for WaitReason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let until = self.until().unwrap_or_default().truncate(model::Duration::from_secs(1));
+        let until = self.until().unwrap_or_default().truncate(Duration::from_secs(1));
         match self {
             Self::LeftToOther(handler, _) => write!(f, "left to the handler {handler}"),
             Self::Inhibited(cause) => write!(f, "inhibited by {cause}"),
@@ -371,6 +393,7 @@ impl fmt::Display for WaitReason {
             }
             Self::Recovering => f.write_str("recovering, so it is sent only if it returns"),
             Self::Escalation(_) => write!(f, "escalates at {until} unless it is acknowledged"),
+            Self::CatchingUp(_) => f.write_str("escalates once its task has caught up"),
             Self::Wait(_) => write!(f, "until {until}, in case it ends or others join it"),
             Self::Interval(_) => write!(f, "for the group's next message at {until}"),
             Self::Delivery => f.write_str("for its delivery"),

@@ -42,6 +42,7 @@ impl World {
             silences,
             acknowledgements,
             state: &|_, id| states.get(id).cloned(),
+            catch_up_deadline: &|_| None,
         };
         input(&mut self.reporter, &facts)
     }

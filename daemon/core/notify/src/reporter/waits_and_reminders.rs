@@ -162,6 +162,9 @@ impl Group {
             if reminder > facts.now {
                 return Next::Look(reminder);
             }
+            if let Some(at) = alert.catch_up_check(facts) {
+                return Next::Look(at);
+            }
         }
 
         if let Some(hold) = alert.hold(situation, reported) {

@@ -278,6 +278,7 @@ fn outcome(
                 WaitReason::Acknowledged(_) => Cause::Acknowledged,
                 WaitReason::LeftToOther(..)
                 | WaitReason::Escalation(_)
+                | WaitReason::CatchingUp(_)
                 | WaitReason::Recovering => Cause::Waiting,
                 WaitReason::Wait(_) | WaitReason::Interval(_) | WaitReason::Delivery => {
                     return waiting(format!("waits {reason}"));

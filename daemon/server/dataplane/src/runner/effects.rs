@@ -281,6 +281,16 @@ impl Host for TaskHost {
         self.cluster_writer.forget(task.id());
     }
 
+    fn caught_up(&self, task: &RunningTask) {
+        let member = self.member.clone();
+        let id = task.id().clone();
+        self.runtime.spawn(async move {
+            // Events wait for the disk, so an input could overtake them.
+            member.raised().await;
+            member.tell(Input::TaskCaughtUp(id));
+        });
+    }
+
     fn sources(&self) -> &SharedSources {
         &self.influxdbs.sources
     }

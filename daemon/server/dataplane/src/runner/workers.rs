@@ -26,7 +26,7 @@ use member::Input;
 use model::{MemberId, Str};
 use platform::system::clock;
 use platform::system::panics::{self, Panic};
-use replica::{Points, StateOffer, Stop};
+use replica::{Output, Points, StateOffer, Stop};
 use rpc::{LogPosition, StateReply, StateRequest};
 pub use running::{Need, Remains, RunningTask, StartSupplier, Supply};
 use tokio::sync::oneshot;
@@ -137,6 +137,8 @@ pub trait Host: World + Send + Sync {
     fn tell(&self, input: Input);
     /// A task has copied the state of another member, which has done whatever led to that state.
     fn copied(&self, task: &RunningTask);
+    /// Tells the member that a task has caught up, once it has handled the task's events so far.
+    fn caught_up(&self, task: &RunningTask);
     /// Reports that a task has panicked and is gone.
     fn crashed(&self, task: CrashedTask);
     fn log(&self) -> &SharedLog;
@@ -467,6 +469,9 @@ impl Loop {
         let mut raised = Vec::new();
         let mut written = Vec::new();
         while let Some(output) = running.replica.poll_output() {
+            if matches!(output, Output::CaughtUp) && !raised.is_empty() {
+                self.host.raise(running, std::mem::take(&mut raised));
+            }
             let Some(effect) = running.carry_out(output, &*self.host) else { continue };
             match effect {
                 Effect::Request { token, request } => {

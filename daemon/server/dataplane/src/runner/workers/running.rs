@@ -156,6 +156,7 @@ impl RunningTask {
             }
             Output::Tell(input) => host.tell(input),
             Output::Copied => host.copied(self),
+            Output::CaughtUp => host.caught_up(self),
             Output::FellBehind(cause @ Cause::Gap(_)) => {
                 tracing::debug!(service = "tasks", task = %self.id(), %cause, "the task is behind");
             }

@@ -68,6 +68,8 @@ impl Host for StalledHost {
 
     fn copied(&self, _: &RunningTask) {}
 
+    fn caught_up(&self, _: &RunningTask) {}
+
     fn crashed(&self, _: CrashedTask) {}
 
     fn sources(&self) -> &SharedSources {
