@@ -24,7 +24,7 @@ use std::time::Duration;
 use clocks::{Comparison, Zone};
 pub use idle::Idle;
 pub use kinds::{CONFIRM, RECEIVER, SECTION, TASK_FAILS, UNCONFIRMED};
-use kinds::{KINDS, Symptom};
+use kinds::{KINDS, POLL_RETRY, Symptom};
 use model::{MemberId, Str, Time};
 use observer::Observer;
 use platform::system::clock;
@@ -43,11 +43,27 @@ const MAX_TEXT: usize = 500;
 /// How long a member remembers a one-off event, such as an alert that was refused.
 const REMEMBERED: Duration = Duration::from_hours(24);
 
-/// A member tells the others of an enabled task that it has not run for this long.
-const HALTED_AFTER: Duration = Duration::from_mins(1);
-
-/// Maximum number of such tasks in a report.
+/// Maximum number of halted tasks in a report.
 const MAX_HALTED: usize = 1000;
+
+/// Why an enabled task cannot raise alerts on this member.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Halt {
+    /// The task is stopped, starting, behind or catching up.
+    NotLive,
+    /// The last poll of one of its databases failed.
+    PollsFail,
+}
+
+impl Halt {
+    /// A halt is reported only after it has lasted this long.
+    fn delay(self) -> Duration {
+        match self {
+            Self::NotLive => Duration::from_mins(1),
+            Self::PollsFail => POLL_RETRY,
+        }
+    }
+}
 
 /// Something that keeps alerts from being raised or delivered.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -89,7 +105,7 @@ struct Report {
     problems: Vec<Problem>,
     /// The time of this member's last delivery for each handler that fails on other members.
     delivered: BTreeMap<String, Time>,
-    /// The enabled tasks that this member has not run for [`HALTED_AFTER`].
+    /// The enabled tasks that have been halted on this member for their [`Halt::delay`].
     halted: Vec<Str>,
     /// True if one of this member's running tasks has had data.
     #[serde(default)]
@@ -112,8 +128,8 @@ struct ProblemList {
     /// The keys of the problems in `own` that are reported without a delay.
     finals: BTreeSet<(usize, String)>,
     delivered: BTreeMap<String, Time>,
-    /// The enabled tasks that are stopped or not live on this member, and since when.
-    halted: BTreeMap<Str, Time>,
+    /// The enabled tasks that are halted on this member, why, and since when.
+    halted: BTreeMap<Str, (Halt, Time)>,
     /// See [`Report::has_data`].
     has_data: bool,
     others: BTreeMap<MemberId, Report>,
@@ -236,16 +252,16 @@ impl ProblemList {
         let halted = self
             .halted
             .iter()
-            .filter(|(_, since)| self.now.since(**since).to_std() >= HALTED_AFTER);
+            .filter(|(_, (halt, since))| self.now.since(*since).to_std() >= halt.delay());
         let halted = halted.map(|(task, _)| task.clone()).take(MAX_HALTED).collect();
         Report { problems, delivered: self.delivered.clone(), halted, has_data: self.has_data }
     }
 
-    fn set_halted(&mut self, tasks: impl Iterator<Item = Str>) {
+    fn set_halted(&mut self, tasks: impl Iterator<Item = (Str, Halt)>) {
         let before = std::mem::take(&mut self.halted);
-        for task in tasks {
-            let since = before.get(&task).map_or(self.now, |since| self.now.min(*since));
-            self.halted.insert(task, since);
+        for (task, halt) in tasks {
+            let since = before.get(&task).map_or(self.now, |(_, since)| self.now.min(*since));
+            self.halted.insert(task, (halt, since));
         }
     }
 

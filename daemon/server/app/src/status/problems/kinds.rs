@@ -24,7 +24,7 @@ use super::observer::Observation;
 const RETRY: Duration = Duration::from_secs(5);
 
 /// Long enough to ignore a failure that the next poll fixes.
-const POLL_RETRY: Duration = Duration::from_secs(15);
+pub(super) const POLL_RETRY: Duration = Duration::from_secs(15);
 
 /// Long enough to restart or upgrade a member.
 pub(super) const RESTART: Duration = Duration::from_secs(90);

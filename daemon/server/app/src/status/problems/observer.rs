@@ -20,9 +20,9 @@ use rpc::SpecKey;
 use rules::inspect;
 use rules::inspect::disagreements::Disagreement;
 use rules::inspect::findings::{Finding, missing_section};
+use sources::PollError;
 use tokio::time::Instant;
 
-use super::Problems;
 use super::alerts::{self, ProblemAlerts};
 use super::clocks::Skew;
 use super::cpu::{CpuWatch, Shortage};
@@ -30,6 +30,7 @@ use super::heartbeat::Heartbeat;
 use super::kinds::KINDS;
 use super::losses::{Loss, Losses};
 use super::silent_databases::Traffic;
+use super::{Halt, Problems};
 use crate::App;
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -95,8 +96,7 @@ pub(super) struct Audit {
 struct TaskFacts {
     /// True if any task has had data.
     has_data: bool,
-    /// The tasks that are starting, behind or catching up.
-    not_live: Vec<Str>,
+    halted: Vec<(Str, Halt)>,
     failing: Vec<(Str, engine::Failure)>,
     lagging: BTreeMap<replica::Cause, Vec<Str>>,
     gaps: Vec<(Str, replica::Gap)>,
@@ -241,6 +241,19 @@ fn missing_tasks(
     missing.collect()
 }
 
+/// Finds out why a running task that reads `dbrps` cannot raise alerts. Slow polls only delay them.
+pub(super) fn find_halt(
+    is_live: bool,
+    dbrps: &[replica::Dbrp],
+    poll_errors: &BTreeMap<replica::Dbrp, PollError>,
+) -> Option<Halt> {
+    let mut errors = dbrps.iter().filter_map(|dbrp| poll_errors.get(dbrp));
+    if errors.any(|error| *error != PollError::TooSlow) {
+        return Some(Halt::PollsFail);
+    }
+    (!is_live).then_some(Halt::NotLive)
+}
+
 /// Keeps this member's problems up to date.
 pub(super) struct Observer {
     app: Arc<App>,
@@ -302,7 +315,7 @@ impl Observer {
         let now = clock::now();
         let TaskFacts {
             has_data,
-            not_live,
+            halted,
             failing: failing_tasks,
             lagging: lagging_tasks,
             gaps,
@@ -352,8 +365,8 @@ impl Observer {
         let found =
             found.flat_map(|(kind, all)| all.into_iter().map(move |symptom| (kind, symptom)));
         self.problems.lock().update(now, found);
-        let stopped = app.tasks.stopped().into_iter().map(|(id, _)| id.into());
-        self.problems.lock().set_halted(stopped.chain(not_live));
+        let stopped = app.tasks.stopped().into_iter().map(|(id, _)| (id.into(), Halt::NotLive));
+        self.problems.lock().set_halted(stopped.chain(halted));
         app.tasks.set_problems(self.problems.by_task());
 
         // All members find problems, but only the first one for their topic raises the alerts.
@@ -367,6 +380,7 @@ impl Observer {
 
     async fn tasks(&self, now: Time) -> TaskFacts {
         let tasks = &self.app.runner;
+        let poll_errors = Arc::new(self.app.ingest.sources.read().poll_errors());
         let look = move |running: &RunningTask| {
             let failure = running.task().failure();
             let cause = running.replica.lag().lasting_cause(clock::instant()).cloned();
@@ -382,7 +396,9 @@ impl Observer {
                 && ready.is_none();
             let symptoms = (!is_well)
                 .then(|| Box::new(TaskSymptoms { failure, cause, dropped, mistimed, gap, ready }));
-            (running.task().has_had_data(), !running.replica.is_live(), symptoms)
+            let dbrps = &running.replica.spec().settings.dbrps;
+            let halt = find_halt(running.replica.is_live(), dbrps, &poll_errors);
+            (running.task().has_had_data(), halt, symptoms)
         };
         let seen = tasks.look_at(&tasks.running(), look).await;
 
@@ -396,10 +412,10 @@ impl Observer {
         };
 
         let mut facts = TaskFacts::default();
-        for (id, (has_data, is_halted, symptoms)) in seen {
+        for (id, (has_data, halt, symptoms)) in seen {
             facts.has_data |= has_data;
-            if is_halted {
-                facts.not_live.push(id.clone());
+            if let Some(halt) = halt {
+                facts.halted.push((id.clone(), halt));
             }
 
             let Some(symptoms) = symptoms else { continue };

@@ -1,6 +1,8 @@
 //! How the list changes over time. `e2e/tests/processes/problems.rs` causes each kind in a real
 //! cluster.
 
+use sources::PollError;
+
 use super::*;
 
 fn second(second: i64) -> Time {
@@ -70,12 +72,35 @@ fn a_task_is_halted_on_the_members_that_have_not_run_it_for_a_minute() {
         (62, true, "m2"),
     ] {
         list.update(second(now), std::iter::empty());
-        list.set_halted(is_halted.then(|| "t".into()).into_iter());
+        list.set_halted(is_halted.then(|| ("t".into(), Halt::NotLive)).into_iter());
         assert_eq!(
             list.halted_on()["t"],
             expect.split(' ').map(Str::from).collect(),
             "second {now}"
         );
+    }
+}
+
+#[test]
+fn a_task_is_halted_while_its_polls_keep_failing_but_not_while_they_are_slow() {
+    let dbrp = |database: &str| (Str::from(database), Str::from("autogen"));
+    let denied = || PollError::Query("not authorized".to_owned());
+    for (database, error, seconds, is_halted) in [
+        ("read", denied(), 10, false),
+        ("read", denied(), 15, true),
+        ("read", PollError::TooLarge, 15, true),
+        ("read", PollError::TooSlow, 600, false),
+        ("other", denied(), 600, false),
+    ] {
+        let errors = [(dbrp(database), error)].into();
+        let mut list = ProblemList::default();
+        list.set_members(id(1), up(&[1]), &[id(1)]);
+        for now in [0, seconds] {
+            list.update(second(now), std::iter::empty());
+            let halt = observer::find_halt(true, &[dbrp("read")], &errors);
+            list.set_halted(halt.map(|halt| ("t".into(), halt)).into_iter());
+        }
+        assert_eq!(list.halted_on().contains_key("t"), is_halted, "{errors:?} for {seconds}s");
     }
 }
 
