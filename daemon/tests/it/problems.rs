@@ -3,7 +3,8 @@
 use serde_json::{Value as Json, json};
 
 use crate::cluster::cluster;
-use crate::daemon::{ALERT, Daemon, metric};
+use crate::daemon::{ALERT, Daemon, MIRROR, metric, task};
+use crate::influxdb::Influx;
 use crate::wait::{same, until};
 
 /// The kinds of problems that a busy machine has, whatever a test does.
@@ -100,4 +101,38 @@ async fn a_cluster_is_idle_until_a_task_has_had_a_point_on_any_member() {
 
     members[1].restart().await;
     all_say(&members, None).await;
+}
+
+async fn member_with_influxdb(url: &str) -> Daemon {
+    Daemon::with(&[
+        ("[[influxdb]]", "enabled", "true"),
+        ("[[influxdb]]", "disable-subscriptions", "true"),
+        ("[[influxdb]]", "urls", &format!("[{url:?}]")),
+    ])
+    .await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_database_that_is_only_pushed_is_not_missing_after_a_restart() {
+    let mut member = member_with_influxdb(&Influx::default().start().await).await;
+    for (id, database, script) in [
+        ("fed", "pushed", MIRROR),
+        ("idle", "pushed", "stream|from().measurement('rare')|log()"),
+        ("typo", "puhsed", MIRROR),
+    ] {
+        let mut request = task(id, script);
+        request["dbrps"][0]["db"] = database.into();
+        member.send("POST", "/tasks", &request).await;
+    }
+    member.ask("POST", "/write?db=pushed&rp=autogen", "cpu value=1").await.success();
+
+    member.restart().await;
+    let subjects = until("the definitions have been checked", async || {
+        let found = problems(&member).await.into_iter();
+        let found = found.filter(|(kind, ..)| kind == "task-definition");
+        let subjects: Vec<_> = found.map(|(_, subject, _)| subject).collect();
+        if subjects.is_empty() { Err("no problem".to_owned()) } else { Ok(subjects) }
+    })
+    .await;
+    assert_eq!(subjects, ["task typo"]);
 }

@@ -241,6 +241,31 @@ fn missing_tasks(
     missing.collect()
 }
 
+/// Finds the tasks whose data may be pushed without being in InfluxDB, although none has arrived
+/// since this member started. Only the states of tasks remember earlier pushes.
+async fn tasks_awaiting_pushes(app: &App) -> BTreeSet<Str> {
+    let look = |running: &RunningTask| {
+        let task = running.task();
+        let was_pushed = task.seen.is_fed_directly && !task.has_had_data();
+        let may_be_pushed = was_pushed || !running.replica.has_state();
+        (may_be_pushed, running.replica.spec().clone())
+    };
+    let tasks = app.runner.look_at(&app.runner.running(), look).await;
+
+    // Other tasks may read the same databases, and never have had a point.
+    let pushed = tasks.iter().filter(|(_, (may_be_pushed, _))| *may_be_pushed);
+    let mut awaited: BTreeSet<replica::Dbrp> =
+        pushed.flat_map(|(_, (_, spec))| spec.settings.dbrps.iter().cloned()).collect();
+    for (database, policy, _) in app.ingest.received().into_keys() {
+        awaited.remove(&(database, policy));
+    }
+
+    let waiting = tasks.into_iter().filter(|(_, (may_be_pushed, spec))| {
+        *may_be_pushed || spec.settings.dbrps.iter().any(|dbrp| awaited.contains(dbrp))
+    });
+    waiting.map(|(id, _)| id).collect()
+}
+
 /// Finds out why a running task that reads `dbrps` cannot raise alerts. Slow polls only delay them.
 pub(super) fn find_halt(
     is_live: bool,
@@ -500,9 +525,10 @@ impl Observer {
         let tasks = app.tasks.select(|_, state| state.executing);
         let databases = tasks.iter().flat_map(|task| &task.dbrps).map(|dbrp| &*dbrp.db).collect();
         let inventory = app.influxdbs.inventory(&databases).await;
+        let awaiting_pushes = tasks_awaiting_pushes(app).await;
         let findings = tasks.iter().flat_map(|task| {
-            let findings =
-                inspect::findings::examine(&app.tasks, task, inventory.as_ref()).into_iter();
+            let inventory = inventory.as_ref().filter(|_| !awaiting_pushes.contains(&*task.id));
+            let findings = inspect::findings::examine(&app.tasks, task, inventory).into_iter();
             findings.map(|finding| (Str::from(&*task.id), finding))
         });
 
