@@ -13,6 +13,7 @@ mod kinds;
 mod losses;
 mod memory;
 mod observer;
+mod partitions;
 mod share;
 mod silent_databases;
 

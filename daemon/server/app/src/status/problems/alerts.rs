@@ -12,9 +12,13 @@ use platform::system::clock;
 
 use super::ClusterProblem;
 use super::kinds::{KINDS, MUTED, RECEIVER, RESTART, RESTORED};
+use super::partitions::Partitions;
 use crate::App;
 
 pub(crate) const TOPIC: &str = dataplane::PROBLEMS_TOPIC;
+
+/// The task name in these alerts. No real task can have it.
+pub(super) const TASK: &str = "";
 
 /// An alert ends when its problem has been gone for this long.
 const QUIET_TIME: Duration = Duration::from_secs(10);
@@ -35,6 +39,7 @@ impl ProblemAlerts {
         &mut self,
         app: &App,
         problems: &[ClusterProblem],
+        partitions: &Partitions,
     ) -> Result<(), Gone> {
         let look = |member: &Member| {
             let has_handler = member.handlers_of(TOPIC).next().is_some();
@@ -52,7 +57,8 @@ impl ProblemAlerts {
         };
         for problem in problems.iter().filter(can_be_sent) {
             let id = id_of(problem);
-            if !firing.iter().any(|alert| alert.id == id) {
+            let is_firing = firing.iter().any(|alert| alert.id == id);
+            if !is_firing && !partitions.may_explain(now, problem) {
                 events.push(alert(&id, problem));
             }
             self.ends.insert(id, now + QUIET_TIME);
@@ -107,7 +113,7 @@ fn recovery(alert: &CurrentAlert) -> Event {
 
 fn body(id: &str, level: Level, since: Time, message: &str) -> Body {
     let now = clock::now();
-    let mut body = Body::from_rows(id, "", now, Vec::new());
+    let mut body = Body::from_rows(id, TASK, now, Vec::new());
     body.level = level;
     body.message = message.into();
     body.details = Details::from_plain_text(message);

@@ -11,7 +11,7 @@ use dataplane::cluster::member_handle::Gone;
 use dataplane::output::deliver::ATTEMPT_LIMIT;
 use dataplane::runner::workers::RunningTask;
 use gossip::Status;
-use member::{Member, MemberView, Readiness};
+use member::{Input, Member, MemberView, Readiness};
 use model::{MemberId, Str, Time};
 use platform::config::check_protocols;
 use platform::system::{clock, fault_injection};
@@ -29,6 +29,7 @@ use super::cpu::{CpuWatch, Shortage};
 use super::heartbeat::Heartbeat;
 use super::kinds::KINDS;
 use super::losses::{Loss, Losses};
+use super::partitions::{Connectivity, Partitions};
 use super::silent_databases::Traffic;
 use super::{Halt, Problems};
 use crate::App;
@@ -220,6 +221,25 @@ impl MemberFacts {
     }
 }
 
+fn connectivity(member: &Member, is_isolated: bool) -> Connectivity {
+    let mut seen = Connectivity { is_isolated, ..Connectivity::default() };
+    for view in member.cluster_view().members {
+        let name = view.addresses.api.clone();
+        if view.id == member.id() {
+            seen.me = name;
+        } else if view.status.is_active() {
+            seen.up.insert(name);
+        } else {
+            seen.down.insert(name);
+        }
+    }
+    for (_, counters) in member.deliveries().filter(|(name, _)| *name.topic == *alerts::TOPIC) {
+        seen.delivered += counters.delivered;
+        seen.has_undelivered |= counters.last_error.is_some() || counters.pending > 0;
+    }
+    seen
+}
+
 /// Finds the tasks that do not run on all ready members that should run them.
 fn missing_tasks(
     member: &Member,
@@ -286,6 +306,7 @@ pub(super) struct Observer {
     losses: Losses,
     traffic: Traffic,
     alerts: ProblemAlerts,
+    partitions: Partitions,
     heartbeat: Heartbeat,
     cpu: CpuWatch,
     audit: Arc<Audit>,
@@ -307,6 +328,7 @@ impl Observer {
             losses: Losses::default(),
             traffic: Traffic::default(),
             alerts: ProblemAlerts::default(),
+            partitions: Partitions::default(),
             heartbeat: Heartbeat::default(),
             cpu: CpuWatch::default(),
             audit: Arc::default(),
@@ -362,6 +384,8 @@ impl Observer {
             member.failing_handlers.retain(|name, failure| list.still_fails(name, failure.at, now));
         }
 
+        self.follow_partitions().await?;
+
         let app = &*self.app;
         let audit = &*self.audit;
         let (skews, zones) = {
@@ -400,7 +424,16 @@ impl Observer {
             return Ok(());
         }
         self.heartbeat.beat(app, &self.problems).await?;
-        self.alerts.update(app, &self.problems.all()).await
+        self.alerts.update(app, &self.problems.all(), &self.partitions).await
+    }
+
+    async fn follow_partitions(&mut self) -> Result<(), Gone> {
+        let is_isolated = self.app.ingest.write_log.read().contact.is_cut_off();
+        let seen = self.app.member.look(move |member| connectivity(member, is_isolated)).await?;
+        if let Some(confirmation) = self.partitions.update(clock::elapsed(), seen) {
+            self.app.member.tell(Input::TaskConfirmed(alerts::TASK.into(), confirmation));
+        }
+        Ok(())
     }
 
     async fn tasks(&self, now: Time) -> TaskFacts {
