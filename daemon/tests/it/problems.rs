@@ -1,5 +1,7 @@
 //! The list of problems: each member shows those of all members.
 
+use axum::Router;
+use axum::http::StatusCode;
 use serde_json::{Value as Json, json};
 
 use crate::cluster::cluster;
@@ -135,4 +137,35 @@ async fn a_database_that_is_only_pushed_is_not_missing_after_a_restart() {
     })
     .await;
     assert_eq!(subjects, ["task typo"]);
+}
+
+/// Starts a proxy whose backend is down, and returns its URL.
+async fn failing_proxy() -> String {
+    let page = "<html>\r\n<head><title>Oops</title></head>\r\n<body>nginx</body>\r\n</html>";
+    let proxy = Router::new().fallback(move || async move { (StatusCode::BAD_GATEWAY, page) });
+    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.expect("a free port");
+    let url = format!("http://{}", listener.local_addr().expect("bound"));
+    tokio::spawn(async { axum::serve(listener, proxy).await });
+    url
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_error_page_of_a_proxy_is_reduced_to_its_status() {
+    let member = member_with_influxdb(&failing_proxy().await).await;
+    let options = json!({"url": failing_proxy().await, "capture-response": true});
+    let handler = json!({"id": "h", "kind": "post", "options": options});
+    member.send("POST", "/alerts/topics/cpu/handlers", &handler).await;
+    member.define("cpu", ALERT).await;
+    member.write("cpu,host=a value=99").await;
+
+    for kind in ["influxdb", "receiver"] {
+        let text = until(&format!("there is a problem of kind {kind}"), async || {
+            let shown = member.get("/problems").await;
+            let mut all = shown["problems"].as_array().expect("a list").iter();
+            let found = all.find(|problem| problem["kind"] == kind);
+            found.map(|problem| problem["text"].to_string()).ok_or_else(|| shown.to_string())
+        })
+        .await;
+        assert!(text.contains("502: Bad Gateway") && !text.contains('<'), "{text}");
+    }
 }

@@ -8,7 +8,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use reqwest::Response;
+use reqwest::{Response, StatusCode};
 use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::time::{Instant, timeout, timeout_at};
 
@@ -116,6 +116,24 @@ pub async fn head(response: &mut Response, limit: usize) -> Vec<u8> {
     }
     text.truncate(limit);
     text
+}
+
+/// The body of a failed response as text for an error message. An HTML page, which usually comes
+/// from a proxy, is replaced by the name of the status.
+pub fn error_text(status: StatusCode, body: &[u8]) -> String {
+    let text = String::from_utf8_lossy(body);
+    let text = text.trim();
+    if !is_html(text) {
+        return text.to_owned();
+    }
+    format!("{} (HTML page omitted)", status.canonical_reason().unwrap_or("Unknown Status"))
+}
+
+/// False for other XML, in which some services explain their errors.
+fn is_html(text: &str) -> bool {
+    let text = text.trim_start_matches('\u{feff}').to_ascii_lowercase();
+    let tags = ["<!doctype html", "<html", "<head>", "<title>", "<h1"];
+    text.starts_with('<') && tags.iter().any(|tag| text.contains(tag))
 }
 
 /// A response of any length that is read one JSON object at a time. There may be white space
@@ -233,6 +251,21 @@ mod tests {
 
     fn response(text: String) -> Response {
         hyper::Response::new(text).into()
+    }
+
+    #[test]
+    fn an_html_page_is_left_out_of_an_error() {
+        let omitted = "Bad Gateway (HTML page omitted)";
+        for (body, expect) in [
+            ("<html>\r\n<head><title>502</title></head></html>", omitted),
+            ("\n<!DOCTYPE HTML PUBLIC>\n<p>Sorry", omitted),
+            ("<h1>No server is available</h1>", omitted),
+            ("no healthy upstream\n", "no healthy upstream"),
+            ("unsupported tag <html>", "unsupported tag <html>"),
+            ("<Error>Throttled</Error>", "<Error>Throttled</Error>"),
+        ] {
+            assert_eq!(error_text(StatusCode::BAD_GATEWAY, body.as_bytes()), expect);
+        }
     }
 
     #[tokio::test]

@@ -6,7 +6,7 @@ use std::io::Write as _;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use connect::response::{JsonObjects, LARGEST, MemoryReservation, head, read};
+use connect::response::{JsonObjects, LARGEST, MemoryReservation, error_text, head, read};
 use connect::{Guard, Tls, TlsError, http_client_builder};
 use reqwest::{RequestBuilder, Response};
 use serde::Deserialize;
@@ -411,13 +411,13 @@ fn without_login(url: &str) -> String {
 }
 
 async fn refused(mut response: Response) -> Error {
-    let status = response.status().as_u16();
+    let status = response.status();
     let body = head(&mut response, ERROR_BYTES).await;
     let json: Value = serde_json::from_slice(&body).unwrap_or_default();
     // InfluxDB 2 uses `message`.
     let text = json["error"].as_str().or(json["message"].as_str());
-    let text = text.unwrap_or(String::from_utf8_lossy(&body).trim()).to_owned();
-    Error::refused(status, text)
+    let text = text.map_or_else(|| error_text(status, &body), str::to_owned);
+    Error::refused(status.as_u16(), text)
 }
 
 #[cfg(test)]

@@ -130,7 +130,7 @@ fn finish(mut draft: Draft, flags: &Flags) -> Result<Config, ConfigErrors> {
     }
     let mut config = build::build(&draft, flags);
     config.warnings.extend(check_permissions(&config));
-    config.warnings.extend(check_protocols(&config));
+    config.warnings.extend(check_protocols(&config).into_iter().map(|(_, text)| text));
     config.warnings.extend(influxdb::check_udp(&config));
     let mut errors = draft.errors.into_inner();
     errors.sort_by_key(|error| match error.origin {

@@ -36,9 +36,9 @@ pub(super) fn check_udp(config: &Config) -> Option<String> {
     ))
 }
 
-/// Returns a warning for each InfluxDB that sends points by a protocol that the HTTP API does not
-/// serve.
-pub fn check_protocols(config: &Config) -> Vec<String> {
+/// Returns the name and a warning for each InfluxDB that sends points by a protocol that the HTTP
+/// API does not serve.
+pub fn check_protocols(config: &Config) -> Vec<(String, String)> {
     let https = config.http.https.is_some();
     let wrong = if https { Protocol::Http } else { Protocol::Https };
     let is_mismatched = |influxdb: &&InfluxDb| {
@@ -51,10 +51,11 @@ pub fn check_protocols(config: &Config) -> Vec<String> {
     let warning = |influxdb: &InfluxDb| {
         let name = &influxdb.name;
         let protocol = wrong.as_str();
-        format!(
+        let text = format!(
             "points of InfluxDB {name:?} cannot arrive: subscription-protocol is {protocol:?}, but \
              [http] https-enabled is {https}; remove subscription-protocol from [[influxdb]]"
-        )
+        );
+        (name.clone(), text)
     };
     config.influxdb.iter().filter(is_mismatched).map(warning).collect()
 }

@@ -44,6 +44,7 @@ type Find = fn(&Observation<'_>) -> Vec<Symptom>;
 /// Something that is wrong at this moment.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Symptom {
+    /// The affected object. It becomes part of an alert ID, so it never contains an error message.
     pub(super) subject: String,
     /// With a task, it also appears in the `Problem:` line of `kapacitor show ID`.
     pub(super) task: Option<Str>,
@@ -420,7 +421,11 @@ fn gaps(seen: &Observation<'_>) -> Vec<Symptom> {
         let missed = format!("not seen the points from {from} to {until}: {why}");
         let found = match gaps[..] {
             [(task, _)] => task_symptom(task, format!("task {task} has {missed}"), remedy),
-            _ => symptom(why, format!("{} tasks have {missed}", gaps.len()), remedy),
+            _ => {
+                let first = gaps.iter().map(|(task, _)| task).min()?;
+                let text = format!("{} tasks have {missed}", gaps.len());
+                symptom(format!("task {first} and others"), text, remedy)
+            }
         };
         Some(Symptom { count: gaps.len() as u64, ..found })
     };
@@ -520,7 +525,8 @@ fn members_not_ready(seen: &Observation<'_>) -> Vec<Symptom> {
 
 fn options(seen: &Observation<'_>) -> Vec<Symptom> {
     let remedy = "fix kapacitor.conf and restart the member";
-    seen.audit.options.iter().map(|text| symptom(text, text, remedy)).collect()
+    let found = seen.audit.options.iter();
+    found.map(|(name, text)| symptom(format!("InfluxDB {name}"), text, remedy)).collect()
 }
 
 fn files(seen: &Observation<'_>) -> Vec<Symptom> {

@@ -84,8 +84,8 @@ pub(super) struct Audit {
     pub(super) disagreements: Vec<Disagreement>,
     /// Definitions that are in the load directory, and are shared, too.
     pub(super) two_sources: Vec<SpecKey>,
-    /// Contradictions between options.
-    pub(super) options: Vec<String>,
+    /// Contradictions between options, by the name of their InfluxDB.
+    pub(super) options: Vec<(String, String)>,
     /// Databases whose points have stopped, and the time of the last ones.
     pub(super) silent: Vec<(Str, Time)>,
     /// The databases of the tasks that were enabled while this member was running.

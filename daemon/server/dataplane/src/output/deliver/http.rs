@@ -7,7 +7,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use connect::response::head;
+use connect::response::{error_text, head};
 use connect::{Guard, Tls, TlsError, Trust, http_client_builder};
 use notify::Outcome;
 use parking_lot::Mutex;
@@ -187,7 +187,7 @@ async fn send(client: &reqwest::Client, http: Http, secrets: Secrets) -> Result<
     let after =
         response.headers().get("Retry-After").and_then(|after| after.to_str().ok()?.parse().ok());
     let body = head(&mut response, CAPTURE_LIMIT).await;
-    let text = refusal(service, status.as_u16(), &secrets.screen(&String::from_utf8_lossy(&body)));
+    let text = refusal(service, status.as_u16(), &secrets.screen(&error_text(status, &body)));
     Err(match after {
         Some(seconds) if matches!(status.as_u16(), 429 | 503) => {
             Outcome::Busy { after: Duration::from_secs(seconds), text }
