@@ -53,3 +53,26 @@ fn bad_handlers_do_not_hold_up_the_good_one() {
     assert!((1..ALERTS).contains(&hung), "{hung} attempts that hang");
     assert!(failed > 0, "the others were tried as well");
 }
+
+#[test]
+fn a_receiver_outage_logs_one_error_for_each_handler() {
+    let member = Member::start();
+    let failing = Receiver::start();
+    failing.behave(Behaviour::Answer(500, Duration::ZERO));
+    member.define("every", EVERY);
+    for id in ["first", "second"] {
+        member.define_post_handler("cpu", id, &failing.url("/")).expect("defined");
+    }
+    let lines: Vec<String> = (0..PART).map(|n| format!("cpu,host=h{n} value=99")).collect();
+    member.write(&lines.join("\n")).expect("accepted");
+
+    until("several attempts have failed", || match failing.count() {
+        10.. => Ok(()),
+        count => Err(count.to_string()),
+    });
+    for id in ["first", "second"] {
+        member.wait_for_log(&format!("handler={id} event="));
+    }
+    let log = member.log();
+    assert_eq!(log.matches("failed to deliver the event").count(), 2, "{log}");
+}

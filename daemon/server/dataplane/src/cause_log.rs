@@ -10,7 +10,7 @@ use platform::system::clock;
 const PERIOD: Duration = Duration::from_mins(1);
 
 /// Maximum number of causes that are remembered. Further ones are always logged.
-const MAX_CAUSES: usize = 100;
+const MAX_CAUSES: usize = 1000;
 
 /// Like the log itself, this belongs to the process.
 static LOGGED: Mutex<RecentCauses> = Mutex::new(RecentCauses(BTreeMap::new()));

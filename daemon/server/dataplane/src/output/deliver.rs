@@ -31,6 +31,7 @@ use services::Services;
 use tokio::runtime::Handle;
 use tracing::Instrument as _;
 
+use crate::cause_log;
 use crate::cluster::member_handle::MemberHandle;
 
 /// The default timeout of an attempt.
@@ -146,7 +147,16 @@ impl RunningAttempt {
             Outcome::Failed { retryable, text } => (*retryable, text),
             Outcome::Busy { text, .. } => (true, text),
         };
-        tracing::error!(again, %error, "failed to deliver the event");
+        // An outage of a receiver fails every attempt for every event. A retry must not hide the
+        // first loss of an event, so the two count as different causes.
+        let text = "failed to deliver the event";
+        if cause_log::is_news(format!("{text}: {} {again}", self.attempt.handler)) {
+            let others =
+                "further failures of this handler within a minute are logged at level debug";
+            tracing::error!(again, %error, others, "{text}");
+        } else {
+            tracing::debug!(again, %error, "{text}");
+        }
     }
 }
 
