@@ -90,3 +90,19 @@ async fn an_event_that_could_not_be_delivered_is_delivered_after_the_restart() {
     in_time("the alert is sent", stream.read_to_string(&mut text)).await.expect("text");
     assert!(text.contains("\"a is CRITICAL\""), "{text}");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_state_of_an_edited_task_is_saved_at_once() {
+    let daemon = Daemon::with(&[("[task]", "snapshot-interval", "'24h'")]).await;
+    daemon.define("t", MIRROR).await;
+    daemon.write("cpu,host=a value=1").await;
+    daemon.send("PATCH", "/tasks/t", &json!({"script": format!("{MIRROR}|log()")})).await;
+    for status in ["disabled", "enabled"] {
+        daemon.send("PATCH", "/tasks/t", &json!({"status": status})).await;
+    }
+    until("the task has a snapshot", async || {
+        let files = std::fs::read_dir(daemon.path("data/snapshots")).into_iter().flatten();
+        same(&files.count(), &1)
+    })
+    .await;
+}

@@ -110,6 +110,8 @@ pub struct TaskContext {
     pub reader: Arc<Reader>,
     /// `[task] catch-up`
     pub catch_up: model::Duration,
+    /// False if `[task] snapshot-interval` is zero, so that tasks are saved only when they stop.
+    pub saves_while_running: bool,
     /// `[task] lateness`
     pub lateness: model::Duration,
     /// `[alert] delay-per-member`

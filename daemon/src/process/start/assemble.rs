@@ -208,6 +208,7 @@ impl Base {
                 Attempts::open(&config.data_dir, clock::now()),
             )),
             catch_up: model::Duration(config.catch_up.as_nanos() as i64),
+            saves_while_running: !interval.is_zero(),
             lateness: model::Duration(config.lateness.as_nanos() as i64),
             delay_per_member: config.alert.delay_per_member,
             disabled_handlers: Arc::new(

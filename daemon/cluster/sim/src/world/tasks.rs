@@ -409,7 +409,14 @@ impl World {
                 self.task_mut(n, task).copies += 1;
                 self.decided.add("copied", 1);
             }
-            Output::CaughtUp => self.input(n, Input::TaskCaughtUp(task.clone())),
+            Output::CaughtUp => {
+                self.input(n, Input::TaskCaughtUp(task.clone()));
+                let saved = self.nodes[n].disk.snapshots.get(task);
+                let is_edited = saved.is_some_and(|(_, key)| *key != version);
+                if is_edited {
+                    self.save(n, task);
+                }
+            }
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Saves the state of tasks on the disk: periodically, and when the member stops.
+//! Saves the state of tasks on the disk: periodically, after an edit, and when the member stops.
 
 use std::io;
 use std::sync::Arc;
@@ -8,6 +8,7 @@ use futures::stream::FuturesUnordered;
 use member::Input;
 use platform::system::{clock, panics};
 use replica::Stop;
+use tokio::sync::oneshot;
 use tokio::task::spawn_blocking;
 use tokio::time::Instant;
 
@@ -72,22 +73,36 @@ impl Runner {
             .await
         };
         for id in self.running() {
-            let _saving = self.saving.lock().await;
-            let Some(handle) = self.handle(&id) else { continue };
-            let TaskHandle { key, start, ref worker, ref spec, .. } = *handle;
-            let state_key = spec.key;
-            let is_forced = is_refresh && spec.catch_up.0 > 0;
-            let changed = move |running: &RunningTask| {
-                let is_due =
-                    running.start == start && (!running.is_saved.replace(true) || is_forced);
-                is_due.then(|| running.replica.snapshot(clock::now())).flatten()
-            };
-            if let Some(snapshot) = worker.look(key, changed).await.flatten() {
-                result = result
-                    .and(self.on_disk(move |files| files.write(&id, state_key, snapshot)).await);
-            }
+            result = result.and(self.save_if_changed(id, is_refresh).await);
         }
         warn_if_unsaved(result);
+    }
+
+    /// Saves an edited task as soon as it has caught up. Until then, the disk has only the snapshot
+    /// of the previous version, which a restart would ignore.
+    pub(super) async fn save_after_edit(
+        self: Arc<Self>,
+        id: String,
+        caught_up: oneshot::Receiver<()>,
+    ) {
+        // This fails if the task stops first.
+        if caught_up.await.is_ok() {
+            warn_if_unsaved(self.save_if_changed(id, false).await);
+        }
+    }
+
+    async fn save_if_changed(&self, id: String, is_refresh: bool) -> io::Result<()> {
+        let _saving = self.saving.lock().await;
+        let Some(handle) = self.handle(&id) else { return Ok(()) };
+        let TaskHandle { key, start, ref worker, ref spec, .. } = *handle;
+        let state_key = spec.key;
+        let is_forced = is_refresh && spec.catch_up.0 > 0;
+        let changed = move |running: &RunningTask| {
+            let is_due = running.start == start && (!running.is_saved.replace(true) || is_forced);
+            is_due.then(|| running.replica.snapshot(clock::now())).flatten()
+        };
+        let Some(snapshot) = worker.look(key, changed).await.flatten() else { return Ok(()) };
+        self.on_disk(move |files| files.write(&id, state_key, snapshot)).await
     }
 
     pub(super) async fn on_disk(
