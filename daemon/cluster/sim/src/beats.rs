@@ -26,8 +26,10 @@ use crate::rules::DEADMAN_INTERVAL;
 
 /// A task is down if no process has run it for longer than this.
 const MIN_DOWNTIME: Duration = Duration::from_secs(1);
-/// After a downtime or an outage of InfluxDB, writers get the lateness to return (faults.md).
-const RESUMPTION: Duration = Duration::from_secs(30);
+/// After a downtime, the first count is only a baseline.
+const RESUMPTION: Duration = DEADMAN_INTERVAL.saturating_mul(2);
+/// After an outage of InfluxDB, writers get the lateness to return (faults.md).
+const WRITERS_RETURN: Duration = Duration::from_secs(30);
 /// The beginning of the id with which a `deadman` reports an outage of InfluxDB.
 const OUTAGE_ID: &str = "InfluxDB:";
 
@@ -107,9 +109,8 @@ impl Beats {
     /// The only right level of an alert for an interval, or `None` if both are right.
     pub(crate) fn level(&self, id: &str, end: Duration) -> Option<Level> {
         if id.starts_with(OUTAGE_ID) {
-            let is_suspended = self.suspensions.iter().any(|times| interrupts(times, end));
-            let has_failed = self.failed_polls.iter().any(|at| at.abs_diff(end) < RESUMPTION);
-            return (!is_suspended && !has_failed).then_some(Level::Ok);
+            let has_failed = self.failed_polls.iter().any(|at| at.abs_diff(end) < WRITERS_RETURN);
+            return (!self.is_suspended(end) && !has_failed).then_some(Level::Ok);
         }
 
         let start = end.saturating_sub(DEADMAN_INTERVAL);
@@ -125,11 +126,15 @@ impl Beats {
     /// Like [`Self::level`], but also `None` if the task need not have judged the interval.
     pub(crate) fn due_level(&self, id: &str, end: Duration) -> Option<Level> {
         let (task, _) = self.parse_id(id)?;
-        let mut breaks = task.downtimes.iter().chain(&self.suspensions);
-        if task.last_run < end || breaks.any(|times| interrupts(times, end)) {
+        let was_down = task.downtimes.iter().any(|times| interrupts(times, RESUMPTION, end));
+        if task.last_run < end || was_down || self.is_suspended(end) {
             return None;
         }
         self.level(id, end)
+    }
+
+    fn is_suspended(&self, end: Duration) -> bool {
+        self.suspensions.iter().any(|times| interrupts(times, WRITERS_RETURN, end))
     }
 
     /// The end of the first interval without arrivals, in a silence that lasts until `end`.
@@ -155,7 +160,7 @@ impl Beats {
     }
 }
 
-/// True if a task that did not count in these times may skip an interval.
-fn interrupts(times: &Range<Duration>, end: Duration) -> bool {
-    times.start <= end && end.saturating_sub(RESUMPTION) < times.end
+/// True if a task that did not count in these times, nor for `after` them, may skip an interval.
+fn interrupts(times: &Range<Duration>, after: Duration, end: Duration) -> bool {
+    times.start <= end && end.saturating_sub(after) < times.end
 }

@@ -139,8 +139,9 @@ pub struct Observed {
     pub(crate) beats: Beats,
     /// See [`crate::Settings::poll_delay`].
     pub(crate) poll_delay: Duration,
-    /// The times in which members that poll could read nothing, because their password was wrong.
-    pub(crate) lockouts: Vec<Range<Duration>>,
+    /// The times in which members that poll could read nothing, because InfluxDB was down or
+    /// rejected their password.
+    pub(crate) unreadable: Vec<Range<Duration>>,
     /// The gaps that tasks have reported, as lines of the story.
     pub(crate) gaps: Vec<String>,
 }
@@ -154,7 +155,8 @@ impl Observed {
     pub(crate) fn readable_at(&self, stored: Duration) -> Duration {
         let polled = stored + self.poll_delay;
         let is_in_the_way = |times: &&Range<Duration>| times.start <= polled && stored < times.end;
-        self.lockouts.iter().find(is_in_the_way).map_or(polled, |times| times.end.max(polled))
+        let blocked = self.unreadable.iter().find(is_in_the_way);
+        blocked.map_or(polled, |times| times.end.saturating_add(self.poll_delay))
     }
 
     pub(crate) fn end_partition(&mut self, now: Duration) {

@@ -339,6 +339,14 @@ mod tests {
         }
     }
 
+    /// `make test-all` runs all cases. This sample has each failure, destination, size and length.
+    #[test]
+    fn restarts_cause_no_false_or_lost_alert() {
+        let words = ["simulate", "restarts", "--sample", "14"];
+        let (text, passed) = SimulateCommand::parse_from(words).run().unwrap();
+        assert!(passed, "{text}");
+    }
+
     mod slow {
         use super::*;
 

@@ -74,7 +74,8 @@ async fn slices_give_the_same_results_as_one_query() {
             let found = read(&client, only_latest, limit).await;
             assert_eq!(found.as_deref(), Ok(expected), "{max_hours}");
         }
-        assert_eq!(measurement().newest(&client, &TIMES).await, Ok(Some(Time(3 * HOUR))));
+        let newest = newest_of_each(&[measurement()], &client, &TIMES).await.unwrap();
+        assert_eq!(Vec::from_iter(newest.into_values()), [Time(3 * HOUR)]);
         assert_eq!(measurement().count(&client, &TIMES).await, Ok(6));
     }
 }

@@ -139,7 +139,8 @@ impl Replica {
         if phase.waiting_since.take().is_some()
             && let Some(missed) = self.state.missed
         {
-            self.state.task.include_downtime(missed.since);
+            // If InfluxDB was unreachable when the task started, the two were probably down together.
+            self.state.task.extend_outage(missed.since);
         }
 
         let mut gaps = Vec::new();

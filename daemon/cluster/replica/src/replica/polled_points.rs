@@ -48,6 +48,15 @@ impl Replica {
             log.poll_progress(now, self.dbrps())
         };
 
+        // The clock is about to pass a failed poll. The task lacks all points since the last good
+        // one, which may have been that of another member.
+        let task = &mut self.state.task;
+        if self.polls.is_some_and(|polls| polls.until > Some(self.clock.into()))
+            && task.outage().is_some_and(|outage| outage.end.is_none())
+        {
+            task.extend_outage(self.clock.wall);
+        }
+
         if matches!(self.phase, Phase::Running) {
             let seen = &mut self.state.task.seen;
             seen.needs_polling = self.polls.is_some_and(|polls| polls.is_needed);

@@ -360,7 +360,7 @@ impl ChaosRun<'_> {
                 let n = hosts.pop().expect("a fault has at least one host");
                 world.restart(n);
                 if hosts.is_empty() {
-                    world.end_lockout();
+                    world.note_readable();
                 } else {
                     world.run(ROLL_PAUSE);
                     self.undo_later(START_INTERVAL, Undo::Roll(hosts));

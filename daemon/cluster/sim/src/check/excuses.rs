@@ -78,11 +78,11 @@ const EXCUSES: &[Excuse] = &[
         faults: &[Power, Subscriptions, Influxdb, Overflow],
         applies: |case, _, _| case.deviation == Unrepeated,
     },
-    // The hosts of a sum lag behind each other by more than the lateness (time.md).
+    // A sum over hosts waits for the writers after an outage (faults.md).
     Excuse {
         name: "hosts-lag",
         faults: &[Influxdb],
-        applies: |case, _, _| &*case.name.topic == RACK_TOPIC,
+        applies: |case, _, _| &*case.name.topic == RACK_TOPIC && case.deviation == Late,
     },
     // Without InfluxDB, points that all members have lost stay lost. But they know of that, so no
     // `deadman` may take it for silence (faults.md).

@@ -203,6 +203,36 @@ fn points_that_no_member_got_are_read_from_influxdb() {
 }
 
 #[test]
+fn what_cannot_be_read_after_an_outage_is_reported_as_a_gap() {
+    type Failure = fn(&mut World);
+    let cases: [(&str, Destination, Failure); 3] = [
+        ("polls fail for too long", Destination::Polled, |world| {
+            world.stop_influxdb();
+            world.run(Duration::from_mins(62));
+            world.start_influxdb();
+        }),
+        ("polls fail for too long, until a restart", Destination::Polled, |world| {
+            world.change_password();
+            world.run(Duration::from_mins(62));
+            world.restart(0);
+        }),
+        ("points are pushed, and InfluxDB stays down", Destination::Both, |world| {
+            world.stop_influxdb();
+            world.restart(0);
+        }),
+    ];
+    for (case, destination, fail) in cases {
+        let mut world = World::formed(1, 1, Settings { destination, ..Settings::default() });
+        world.define_tasks(1);
+        world.run(60 * SECOND);
+        fail(&mut world);
+        world.run(RECOVERY);
+        assert_eq!(world.observed.gaps.len(), 1, "{case}: {:?}", world.observed.gaps);
+        assert!(world.nodes[0].runner.tasks["t0"].replica.is_live(), "{case}");
+    }
+}
+
+#[test]
 fn a_member_that_misses_writes_unnoticed_sends_false_alerts_and_has_another_state() {
     let mut world = World::formed(1, 2, Settings::default());
     world.define(0, "disk", "h", None);

@@ -133,13 +133,13 @@ impl World {
         self.say(|| "InfluxDB stops".to_owned());
         let is_pushed = self.settings.destination == Destination::Both;
         let end = if is_pushed { self.now + BYPASS_NOTICED } else { Duration::MAX };
-        self.suspend_deadman(end);
+        self.note_unreadable(end);
     }
 
     pub(crate) fn start_influxdb(&mut self) {
         self.influxdb.is_down = false;
         self.say(|| "InfluxDB starts".to_owned());
-        self.observed.beats.resume(self.now + RETURN_NOTICED + self.settings.poll_delay());
+        self.note_readable();
     }
 
     /// Makes InfluxDB reject the password of every process that is running now.
@@ -147,22 +147,25 @@ impl World {
         self.influxdb.password += 1;
         self.say(|| "the password of InfluxDB is changed".to_owned());
         if self.settings.destination == Destination::Polled {
-            self.suspend_deadman(Duration::MAX);
-            self.observed.lockouts.push(self.now..Duration::MAX);
+            self.note_unreadable(Duration::MAX);
         }
     }
 
-    /// Records that all members were restarted since [`Self::change_password`].
-    pub(crate) fn end_lockout(&mut self) {
-        self.observed.beats.resume(self.now + self.settings.poll_delay());
-        for times in &mut self.observed.lockouts {
+    /// Records that all members can read from InfluxDB again.
+    pub(crate) fn note_readable(&mut self) {
+        self.observed.beats.resume(self.now + RETURN_NOTICED + self.settings.poll_delay());
+        for times in &mut self.observed.unreadable {
             times.end = times.end.min(self.now);
         }
     }
 
-    /// The counts since the last poll are affected, too.
-    fn suspend_deadman(&mut self, end: Duration) {
+    /// Records that no member can read from InfluxDB. Each `deadman` is suspended from the last poll
+    /// until `end` at the latest.
+    fn note_unreadable(&mut self, end: Duration) {
         self.observed.beats.suspend(self.now.saturating_sub(self.settings.poll_delay())..end);
+        if self.settings.destination == Destination::Polled {
+            self.observed.unreadable.push(self.now..Duration::MAX);
+        }
     }
 
     /// Sets the offset of a host's wall clock, in nanoseconds.

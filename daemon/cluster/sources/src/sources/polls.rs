@@ -114,9 +114,13 @@ impl Polling {
         points.retain(|point| !self.pushes.get(&SeriesKey::from_point(point)).is_some_and(is_left));
     }
 
-    fn begin_outage(&mut self, why: &PollError) {
+    /// Records that the poll that `began` then has failed, or is overdue.
+    fn begin_outage(&mut self, began: Time, why: &PollError) {
+        // The last poll is in the future if the clock was set back since.
+        let since =
+            if self.last_poll <= began { self.last_poll } else { began.minus(POLL_INTERVAL) };
         if self.outage.as_ref().is_none_or(|outage| outage.end.is_some()) {
-            self.outage = Some(Outage::begin(self.last_poll, why.to_string().into()));
+            self.outage = Some(Outage::begin(since, why.to_string().into()));
         }
     }
 
@@ -128,7 +132,7 @@ impl Polling {
         let due = match &result {
             Ok(due) => *due,
             Err(error) => {
-                self.begin_outage(error);
+                self.begin_outage(began, error);
                 // The series that are not pushed only seem to have ended.
                 Some(began)
             }
@@ -252,7 +256,7 @@ impl Sources {
 
         // After a long pause, nobody knows when the points of a slow clock were stored.
         if is_first_part && poll.began.wall.since(polling.last_poll).to_std() > MAX_WAIT {
-            polling.begin_outage(&PollError::TooSlow);
+            polling.begin_outage(poll.began.wall, &PollError::TooSlow);
         }
         if let Some(outage) = &mut polling.outage {
             outage.end.get_or_insert(now);

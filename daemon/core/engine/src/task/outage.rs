@@ -109,9 +109,8 @@ impl Task {
         }
     }
 
-    /// Notes that the task has been down since this time. If InfluxDB was unreachable when it
-    /// started, the two have probably been down together, so the outage covers that time, too.
-    pub fn include_downtime(&mut self, since: Time) {
+    /// Makes the latest outage begin at this time, if it began later.
+    pub fn extend_outage(&mut self, since: Time) {
         if let Some(outage) = &mut self.graph.context.outage
             && since < outage.since
         {

@@ -307,7 +307,11 @@ fn the_queries_of_an_outage_are_made_up_and_send_no_repeats() {
     ] {
         let script = "batch|query('SELECT v FROM d.r.m').period(1m).every(1m).align()
             .groupBy('host')|alert().crit(lambda: \"v\" > 0).topic('x')";
-        let settings = Settings { catch_up: Duration::from_secs(catch_up), ..settings() };
+        let settings = Settings {
+            catch_up: Duration::from_secs(catch_up),
+            lateness: crate::DEFAULT_LATENESS,
+            ..settings()
+        };
         let mut bench = start(script, &settings).expect("it starts");
         let mut now = time("00:59:30");
         let mut minutes = Vec::new();

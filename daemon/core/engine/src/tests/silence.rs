@@ -39,11 +39,12 @@ fn play_through(
         bench.write(lines);
         let now = Time(second * 1_000_000_000 + 5);
         bench.task.handle_outage(now, away(&outage, now).as_ref(), false);
-        bench.task.handle_timeout(now, &Nowhere);
+        bench.task.handle_timeout(now, &bench.topics);
         bench.drain();
         for line in bench.text().lines() {
             let _ = writeln!(said, "{second} {line}");
         }
+        bench.topics.stored = bench.topics.raised.len();
         bench.posts.clear();
         bench.log.clear();
     }

@@ -168,3 +168,25 @@ fn an_outage_of_influxdb_is_reported_in_place_of_the_hosts() {
     assert!(raised.iter().all(|name| name.id.starts_with("InfluxDB:")), "{raised:?}");
     assert!(raised.iter().map(|name| name.level).eq([Critical, Ok]), "{raised:?}");
 }
+
+#[test]
+fn an_influxdb_that_does_not_return_from_a_reboot_is_reported() {
+    for destination in [Destination::Influxdb, Destination::Polled] {
+        let mut world = healthy_world(1, Settings { destination, ..Settings::default() });
+        world.stop(0);
+        world.stop_influxdb();
+        world.run(60 * SECOND);
+        world.start(0);
+        let levels = |world: &World| -> Vec<_> {
+            let raised = world.observed.events.keys().filter(|name| name.is_deadman());
+            raised.map(|name| (name.id.starts_with("InfluxDB:"), name.level)).collect()
+        };
+
+        world.run(RECOVERY);
+        assert_eq!(levels(&world), [(true, Critical)], "{destination:?}");
+        world.start_influxdb();
+        world.run(RECOVERY);
+        assert_eq!(levels(&world), [(true, Critical), (true, Ok)], "{destination:?}");
+        assert_eq!(world.observed.gaps, [""; 0], "{destination:?}");
+    }
+}

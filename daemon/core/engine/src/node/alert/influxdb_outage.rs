@@ -16,7 +16,7 @@ use tick::TaskType;
 use super::Alert;
 use super::run::AlertNode;
 use crate::Outage;
-use crate::graph::{Out, Sending};
+use crate::graph::Out;
 use crate::message::GroupedPoint;
 use crate::node::{RunningNode as _, StartContext};
 
@@ -140,9 +140,7 @@ impl OutageWatch {
     /// Reports once for each interval why InfluxDB is unavailable. An empty reason ends the alert.
     /// `time` and `fields` are those of a count.
     fn report(&mut self, time: Time, fields: &Fields, reason: Str, out: &mut Out<'_>) {
-        // The counts of a gap come after the reports from the wait for its points.
-        let is_outdated = out.sending() != Sending::All && Some(time) < self.reported;
-        if is_outdated || self.reported.replace(time) == Some(time) {
+        if self.reported.replace(time) == Some(time) {
             return;
         }
         if !reason.is_empty() && !out.claim_outage_report(&self.audience, &self.id) {
