@@ -11,7 +11,7 @@ cd "$(dirname "$0")/.." || exit
 source e2e/parts.sh
 seed=${SEED:-$(($(date +%s) % 1000000 * 1000))}
 
-part seeds 5 'simulated clusters under random faults'
+part seeds 5 'simulated clusters under random faults, and restarts'
 part_seeds() {
     local campaign members chaos
     build simulate
@@ -22,6 +22,7 @@ part_seeds() {
         done
         step "${chaos[@]}" --members 5 --task-members 2
     done
+    step "$programs/simulate" restarts --seed "$seed"
 }
 
 part slow 10 'slow unit tests and fixed seeds, in the debug build'

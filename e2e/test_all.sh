@@ -42,6 +42,7 @@ simulations() {
     campaigns 1 --members 10
     campaigns 2 --members 5 --task-members 2
     campaigns 2 --members 4 --task-members 2 --zones 2
+    step nice -n 19 "$programs/simulate" restarts
 }
 
 clippy() {

@@ -287,11 +287,15 @@ def start_all(stage):
         member.wait_until_ready()
 
 
-def stop_all(stage, seconds):
+def shut_down_all(stage):
     for member in stage.lab.members:
         member.terminate()
     for member in stage.lab.members:
         member.wait()
+
+
+def stop_all(stage, seconds):
+    shut_down_all(stage)
     time.sleep(seconds)
     start_all(stage)
 
@@ -338,6 +342,47 @@ def influxdb_down(stage, seconds):
     stage.outages.append((first, time.time()))
 
 
+def reboot(stage, seconds, is_influxdb_first):
+    """InfluxDB and all members share a machine. They start 10s apart, before some writers."""
+    lab = stage.lab
+    first = time.time()
+    shut_down_all(stage)
+    lab.influxd.stop()
+    time.sleep(seconds)
+
+    slow_writers = stage.load.punctual[::5]
+    for writer in slow_writers:
+        writer.is_cut_off = True
+    if is_influxdb_first:
+        lab.influxd.run()
+        time.sleep(10)
+    for member in lab.members:
+        member.start()
+    if not is_influxdb_first:
+        time.sleep(10)
+        lab.influxd.run()
+    time.sleep(2)
+    for writer in slow_writers:
+        writer.is_cut_off = False
+    stage.outages.append((first, time.time()))
+    for member in lab.members:
+        member.wait_until_ready()
+
+
+def rotate_credentials(stage, seconds):
+    """InfluxDB rejects the members' password, until a rolling restart gives them the new one."""
+    lab = stage.lab
+    check('members that poll, because others would lose what influxDBOut has queued', lab.setup.polls)
+    first = time.time()
+    lab.influxd.change_password()
+    time.sleep(seconds)
+    for member in lab.members:
+        member.set_password(lab.influxd.password)
+    rolling_restart(stage)
+    # The results since the last good poll are held back, too.
+    stage.outages.append((first - lab.poll_delay, time.time()))
+
+
 GAPS = {
     'restart-all': functools.partial(stop_all, seconds=2),
     'kill-all': kill_all,
@@ -348,6 +393,11 @@ GAPS = {
     'influxdb-down-10s': functools.partial(influxdb_down, seconds=10),
     'influxdb-down-100s': functools.partial(influxdb_down, seconds=100),
     'influxdb-down-7m': functools.partial(influxdb_down, seconds=420),
+    'reboot-influxdb-first': functools.partial(reboot, seconds=20, is_influxdb_first=True),
+    'reboot-members-first': functools.partial(reboot, seconds=20, is_influxdb_first=False),
+    'reboot-7m': functools.partial(reboot, seconds=420, is_influxdb_first=False),
+    'credentials-20s': functools.partial(rotate_credentials, seconds=20),
+    'credentials-7m': functools.partial(rotate_credentials, seconds=420),
 }
 
 

@@ -1,5 +1,6 @@
 """The processes of a comparison: one influxd, a cluster, and a receiver."""
 
+import base64
 import collections
 import datetime
 import os
@@ -10,6 +11,7 @@ import time
 import urllib.parse
 
 from harness.checks import until, until_equal
+from harness.config import write_toml
 from harness.influxd import NO_QUERY_LOG, Influxd
 from harness.member import DEFAULT_PORTS, Member, kapacitord
 from harness.network import HERE, Network, address, within
@@ -22,6 +24,7 @@ LATENESS = 30  # seconds: the default of `[task] lateness`
 POLL_INTERVAL = 10  # seconds
 POLL_TAKES = 2  # seconds, at most
 RESULTS = 'results'  # the database for influxDBOut
+ADMIN = 'admin'  # the user of writers and of the checks, and its password
 
 Alert = collections.namedtuple('Alert', 'id time level message arrived')
 
@@ -35,6 +38,27 @@ def group_of(series, by):
     return '%s=%s' % (by, series['tags'][by]) if by else 'nil'
 
 
+class LockedInfluxd(Influxd):
+    """An influxd that requires authentication. Members have a user of their own."""
+
+    def __init__(self, dir, *options, **where):
+        super().__init__(dir, *options, {'http': {'auth-enabled': True}}, **where)
+        self.password = None  # of the members
+
+    def ask(self, method, path, body=None, headers=None):
+        credentials = base64.b64encode(('%s:%s' % (ADMIN, ADMIN)).encode()).decode()
+        return super().ask(method, path, body, {**(headers or {}), 'Authorization': 'Basic ' + credentials})
+
+    def create_users(self):
+        self.password = 'first'
+        for user, password in (ADMIN, ADMIN), ('kapacitor', self.password):
+            self.query("CREATE USER %s WITH PASSWORD '%s' WITH ALL PRIVILEGES" % (user, password))
+
+    def change_password(self):
+        self.password += '-changed'
+        self.query("SET PASSWORD FOR kapacitor = '%s'" % self.password)
+
+
 class LabMember(Member):
     """A member on a host of its own, which uses the lab's InfluxDB and the options of the run."""
 
@@ -42,6 +66,8 @@ class LabMember(Member):
         self.number = number
         influxdb = {'enabled': True, 'urls': [lab.influxd.url]}
         options = {'influxdb': [influxdb]}
+        if lab.is_locked:
+            influxdb.update(username='kapacitor', password=lab.influxd.password)
         if not lab.setup.subscribes:
             influxdb['disable-subscriptions'] = True
         if lab.task_members:
@@ -57,6 +83,11 @@ class LabMember(Member):
 
     def wait_until_ready(self):
         until('%s is ready' % self, self.is_ready)
+
+    def set_password(self, password):
+        """Takes effect with the next start."""
+        self.options['influxdb'][0]['password'] = password
+        write_toml(self.config, self.options)
 
     def pause(self):
         self.signal(signal.SIGSTOP)
@@ -79,11 +110,12 @@ class LabMember(Member):
 class Lab:
     """All processes. `close` always stops them."""
 
-    def __init__(self, programs, task_members, lateness, setup):
+    def __init__(self, programs, task_members, lateness, setup, is_locked=False):
         self.programs = programs
         self.task_members = task_members
         self.lateness = lateness
         self.setup = setup
+        self.is_locked = is_locked  # whether InfluxDB requires authentication
         self.poll_delay = POLL_INTERVAL if setup.polls else 0  # seconds by which all may be later
         self.dir = tempfile.mkdtemp(prefix='kapacitor-comparison-')
         self.began = time.time()
@@ -97,9 +129,13 @@ class Lab:
     def start(self, members):
         self.network.add(INFLUXD)
         where = {'command': [*within(INFLUXD), 'influxd'], 'host': address(INFLUXD), 'port': 8086}
-        self.influxd = Influxd(os.path.join(self.dir, 'influxd'), NO_QUERY_LOG, **where)
+        self.influxd = (LockedInfluxd if self.is_locked else Influxd)(
+            os.path.join(self.dir, 'influxd'), NO_QUERY_LOG, **where
+        )
         self.processes.append(self.influxd)
         self.influxd.run()
+        if self.is_locked:
+            self.influxd.create_users()
         self.receiver = Receiver(address(HERE), file=os.path.join(self.dir, 'alerts'))
         for database in 'lab', RESULTS:
             self.influxd.query('CREATE DATABASE "%s"' % database)

@@ -70,8 +70,8 @@ writers)
     writers=none,retries,abandoned-requests,backfill,writers-cut-off-20s,writers-cut-off-120s,some-writers-cut-off
     together "--faults $writers "{"--members 1","--members 3","--setup several-urls"}
     together "--faults rolling-restart --setup "{several-urls,balancer}
-    # Outages that are less than 70 s apart are a double fault (docs/rare-cases.md).
     together "--faults influxdb-down-10s,influxdb-down-100s,influxdb-down-7m --rest 75 --members "{1,3}
+    together "--faults reboot-influxdb-first,reboot-members-first,reboot-7m --rest 45 --members "{1,3}
     ;;
 direct)
     together "--faults pause-3s,pause-20s,kill --rest 30 --setup "{several-urls,balancer}
@@ -80,6 +80,7 @@ direct)
     ;;
 polling)
     together "--setup polling --faults "{"none-60s,rolling-restart,kill --rest 45","influxdb-down-10s,influxdb-down-100s --rest 75"}
+    together "--setup polling --rest 45 --faults "{credentials-7m,"reboot-influxdb-first,reboot-members-first"}
     ;;
 overload)
     together "--overload limit"

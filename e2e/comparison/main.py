@@ -169,7 +169,8 @@ def report(checks):
 def main():
     options = parse_options()
     isolate()
-    lab = Lab(options.programs, options.task_members, options.lateness, SETUPS[options.setup])
+    is_locked = any(name.startswith('credentials') for name in options.faults)
+    lab = Lab(options.programs, options.task_members, options.lateness, SETUPS[options.setup], is_locked)
     try:
         comparison, checks = overload.run(lab, options) if options.overload else run(lab, options)
         show(lab, comparison, options.verbose)

@@ -12,6 +12,7 @@ import typing
 from http import HTTPStatus
 
 from harness.api import Server
+from lab import ADMIN
 
 TIMEOUT = 5  # seconds: Telegraf's default
 HEALTH_CHECK_INTERVAL = 1  # seconds
@@ -35,7 +36,8 @@ class Url(typing.NamedTuple):
 
 
 def influxdb(lab):
-    return [Url(lab.influxd.address, WRITE_V1).accepts]
+    credentials = '&u=%s&p=%s' % (ADMIN, ADMIN) if lab.is_locked else ''
+    return [Url(lab.influxd.address, WRITE_V1 + credentials).accepts]
 
 
 def several_urls(lab):

@@ -61,7 +61,8 @@ class Truth:
         self.partitions = stage.partitions
         # The times at which a `deadman` may be on hold.
         margin = UNDER_WAY + self.poll_delay
-        self.holds = [(first - margin, last + 3 * DEADMAN_INTERVAL + margin) for first, last in self.outages]
+        wait = self.lateness + DEADMAN_INTERVAL  # for the writers, and then for the next count
+        self.holds = [(first - margin, last + wait + margin) for first, last in self.outages]
         self.fed = first_accepted(load.feeding)
         self.stored = first_accepted(load.storing)
         self.alerts = []
