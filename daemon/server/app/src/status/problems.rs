@@ -11,6 +11,7 @@ mod heartbeat;
 mod idle;
 mod kinds;
 mod losses;
+mod member_facts;
 mod memory;
 mod observer;
 mod partitions;
