@@ -413,8 +413,8 @@ impl CatchUp {
                 match is_live {
                     // The task must not report incidents that were over when it was enabled.
                     _ if self.clock < missed.enabled => Sending::Nothing,
-                    // What has happened since the task restarted has only been delayed, so it counts
-                    // as usual. So does a live point.
+                    // What has happened since the task restarted has only been delayed, so it
+                    // counts as usual. So does a live point.
                     _ if missed.was_down() && state.began < self.clock => Sending::All,
                     true if !missed.has_crashed() => Sending::All,
                     // Other points may have raised events already, elsewhere or before a crash.

@@ -1,9 +1,9 @@
 //! Restarts of InfluxDB and of the members, in every combination with the way in which points
 //! arrive, the size of the cluster and the length of the outage.
 //!
-//! Unlike a chaos run, each case has one scripted failure, and no deviation is excused: the receiver
-//! must get exactly the incidents that follow from the points in InfluxDB. `site` has the hosts and
-//! the rules, and `verdict` computes the incidents without the engine.
+//! Unlike a chaos run, each case has one scripted failure, and no deviation is excused: the
+//! receiver must get exactly the incidents that follow from the points in InfluxDB. `site` has the
+//! hosts and the rules, and `verdict` computes the incidents without the engine.
 
 mod site;
 mod verdict;

@@ -73,7 +73,7 @@ impl Probe {
                     None => stored.values().max(),
                 };
                 if newest > Some(&known.until) {
-                    self.search(store, name, known, &mut findings).await?;
+                    self.search(store, name.clone(), known, &mut findings).await?;
                 }
             }
         }
@@ -84,23 +84,23 @@ impl Probe {
     async fn search(
         &self,
         store: &impl NewestStore,
-        name: &Option<Str>,
+        name: Option<Str>,
         known: &Known,
         findings: &mut Findings,
     ) -> Result<(), String> {
         let mut times = known.until.plus(model::Duration(1))..self.times.end;
         let mut newest_early = None;
         for _ in 0..MAX_EARLY {
-            let stored = store.newest(slice::from_ref(name), &times).await?;
+            let stored = store.newest(slice::from_ref(&name), &times).await?;
             let Some(time) = stored.into_values().max() else { break };
             if !known.early.contains(&time) {
-                findings.missing.push((name.clone(), time));
+                findings.missing.push((name, time));
                 return Ok(());
             }
             times.end = time;
             newest_early = newest_early.or(Some(time));
         }
-        findings.early.extend(newest_early.map(|time| (name.clone(), time)));
+        findings.early.extend(newest_early.map(|time| (name, time)));
         Ok(())
     }
 }

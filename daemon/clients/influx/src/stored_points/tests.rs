@@ -75,7 +75,7 @@ async fn slices_give_the_same_results_as_one_query() {
             assert_eq!(found.as_deref(), Ok(expected), "{max_hours}");
         }
         let newest = newest_of_each(&[measurement()], &client, &TIMES).await.unwrap();
-        assert_eq!(Vec::from_iter(newest.into_values()), [Time(3 * HOUR)]);
+        assert_eq!(newest.into_values().collect::<Vec<_>>(), [Time(3 * HOUR)]);
         assert_eq!(measurement().count(&client, &TIMES).await, Ok(6));
     }
 }

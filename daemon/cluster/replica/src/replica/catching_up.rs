@@ -27,7 +27,8 @@ impl Replica {
         self.go_on_after(now, false)
     }
 
-    /// Like [`Replica::go_on`]. `has_lost_state` is true if the task has restarted without its state.
+    /// Like [`Replica::go_on`]. `has_lost_state` is true if the task has restarted without its
+    /// state.
     pub(super) fn go_on_after(&mut self, now: Now, has_lost_state: bool) -> Phase {
         // With a stall still to pass, the clock stays, so that `advance_clock` skips that time.
         if self.unwitnessed_stall.is_none() {
@@ -139,7 +140,8 @@ impl Replica {
         if phase.waiting_since.take().is_some()
             && let Some(missed) = self.state.missed
         {
-            // If InfluxDB was unreachable when the task started, the two were probably down together.
+            // If InfluxDB was unreachable when the task started, the two were probably down
+            // together.
             self.state.task.extend_outage(missed.since);
         }
 

@@ -17,8 +17,8 @@ use crate::{Gap, Instant};
 pub struct SourceStatus {
     /// The latest outage that the member has observed.
     pub outage: Option<Outage>,
-    /// `None` while InfluxDB doesn't answer this member, or while polls fail. Otherwise, for how long
-    /// it has been answering this member or another one.
+    /// `None` while InfluxDB doesn't answer this member, or while polls fail. Otherwise, for how
+    /// long it has been answering this member or another one.
     pub readable_for: Option<Duration>,
 }
 

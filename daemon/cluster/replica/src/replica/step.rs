@@ -253,8 +253,8 @@ impl Replica {
         let is_polled = self.polls.is_some();
         let may_be_read = is_polled || (self.spec.catch_up.0 > 0 && write.is_shared());
         let done = if may_be_read {
-            // A writer that sends copies may have newer points in its buffer, which only polls would
-            // show. That isn't so for a write that has waited for the read.
+            // A writer that sends copies may have newer points in its buffer, which only polls
+            // would show. That isn't so for a write that has waited for the read.
             let counts_copies = !is_polled && self.repaired_until < write.arrived + 2 * GRACE;
             handle_unread(task, now.wall, points, counts_copies, world)
         } else {

@@ -159,8 +159,8 @@ impl World {
         }
     }
 
-    /// Records that no member can read from InfluxDB. Each `deadman` is suspended from the last poll
-    /// until `end` at the latest.
+    /// Records that no member can read from InfluxDB. Each `deadman` is suspended from the last
+    /// poll until `end` at the latest.
     fn note_unreadable(&mut self, end: Duration) {
         self.observed.beats.suspend(self.now.saturating_sub(self.settings.poll_delay())..end);
         if self.settings.destination == Destination::Polled {

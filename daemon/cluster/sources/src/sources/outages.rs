@@ -1,7 +1,7 @@
 //! When InfluxDB is down, and which tasks that affects.
 //!
-//! InfluxDB is down if it doesn't answer, or a proxy answers for it with 502 to 504. Any other error
-//! affects only the tasks whose polls or queries fail.
+//! InfluxDB is down if it doesn't answer, or a proxy answers for it with 502 to 504. Any other
+//! error affects only the tasks whose polls or queries fail.
 
 use std::time::Duration;
 
@@ -164,7 +164,8 @@ impl Sources {
             let servers = names.iter().filter_map(|name| self.servers.get(name));
             all_since(servers.map(|server| server.answering_since))
         };
-        // This runs before each step of a task, so it uses the list of the last tick if there is one.
+        // This runs before each step of a task, so it uses the list of the last tick if there is
+        // one.
         match self.databases.get(dbrp) {
             Some(database) => since(&database.servers),
             None => since(&self.servers_of(dbrp)),

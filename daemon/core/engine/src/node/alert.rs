@@ -289,8 +289,8 @@ impl Alert {
         self.watched.is_some()
     }
 
-    /// True for a `deadman` that is OK for any count above zero. A script can replace its condition,
-    /// or add others.
+    /// True for a `deadman` that is OK for any count above zero. A script can replace its
+    /// condition, or add others.
     fn fires_only_on_silence(&self) -> bool {
         match (&self.conditions, &self.silence) {
             ([None, None, Some(critical)], Some(silence)) => {

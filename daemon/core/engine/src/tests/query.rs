@@ -7,7 +7,7 @@ use model::{BatchPoint, Dimensions, Duration, Fields, Tags, Time, Value};
 use tick::TaskType;
 
 use super::{Bench, Nowhere, plan_of, settings};
-use crate::{Answer, Outage, Series, Settings, Task, TaskInput, World};
+use crate::{Answer, Outage, Series, Settings, Task};
 
 fn start(script: &str, settings: &Settings) -> Result<Bench, String> {
     Bench::from_plan(&plan_of(TaskType::Batch, script, &BTreeMap::new())?, settings)

@@ -29,8 +29,8 @@ const MAX_EARLY: Duration = Duration::from_secs(900);
 const MAX_EXCESS: usize = 3;
 /// A task that takes longer over a slice is left behind, because it holds up the others.
 const SLICE_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(30);
-/// On a new installation, InfluxDB may start later than this member. So the first query of a history
-/// is retried for this long.
+/// On a new installation, InfluxDB may start later than this member. So the first query of a
+/// history is retried for this long.
 const BOOT_TIME: std::time::Duration = std::time::Duration::from_secs(10);
 const RETRY_DELAY: std::time::Duration = std::time::Duration::from_millis(250);
 
