@@ -212,7 +212,12 @@ fn a_gap_that_cannot_be_filled_is_reported_by_every_member() {
     }
     influxd.kill();
     members.iter_mut().for_each(Member::run);
-    reported(&members, &DOWNTIME, || ());
+    // Tasks wait for InfluxDB to return, unless points arrive without it.
+    reported(&members, &DOWNTIME, || {
+        for member in &members {
+            drop(member.write("cpu,host=a value=99"));
+        }
+    });
 }
 
 #[test]
