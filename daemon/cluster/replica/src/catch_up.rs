@@ -458,7 +458,7 @@ impl CatchUp {
                 // The unread rest counts as downtime, even if the task was running.
                 if failure.is_some() {
                     let origin =
-                        if missed.has_crashed() { missed.origin } else { SnapshotOrigin::Stop };
+                        if missed.was_down() { missed.origin } else { SnapshotOrigin::Loss };
                     state.task.skip(origin, missed.clock, present);
                 }
                 missed.since

@@ -12,7 +12,6 @@ pub(crate) mod codec;
 mod values;
 
 use std::collections::BTreeMap;
-use std::ops::Range;
 
 use model::{Duration, Group, Str, Time};
 use xxhash_rust::xxh3::{Xxh3Default, xxh3_64};
@@ -48,6 +47,8 @@ pub enum SnapshotOrigin {
     Crash,
     /// The process has had a pause, or too little CPU. The points of that time are still to come.
     Stall,
+    /// The task kept running, but has lost writes that it cannot read again.
+    Loss,
 }
 
 /// The wall-clock times of a snapshot.
@@ -136,8 +137,6 @@ pub(crate) struct Resumption<'a> {
     pub(crate) now: Time,
     /// All groups in the snapshot.
     pub(crate) groups: &'a [Group],
-    /// The gaps that the task has skipped before this one.
-    pub(crate) skipped: &'a [Range<Time>],
 }
 
 impl Resumption<'_> {
@@ -149,14 +148,10 @@ impl Resumption<'_> {
         }
     }
 
-    /// True if the downtime would distort a count over `interval`, together with the earlier gaps
-    /// in such an interval.
+    /// True if the gap would distort a count over `interval`. A loss always does, however short,
+    /// because one write can hold the only point of a group.
     pub(crate) fn distorts(&self, interval: Duration) -> bool {
-        let start = self.now.minus(interval);
-        let overlap =
-            |gap: &Range<Time>| gap.end.min(self.taken).since(gap.start.max(start)).0.max(0);
-        let lost = self.skipped.iter().map(overlap).fold(self.downtime().0, i64::saturating_add);
-        lost > interval.0 / 10
+        self.origin == SnapshotOrigin::Loss || self.downtime().0 > interval.0 / 10
     }
 }
 

@@ -24,7 +24,6 @@ mod stats;
 mod time_slice;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration as Elapsed;
 
@@ -129,8 +128,6 @@ pub struct Task {
     first_input: Option<Time>,
     /// The ids of the nodes that lack their history, each with the time at which its input began.
     input_since: BTreeMap<usize, Time>,
-    /// The last gaps whose points are lost, oldest first. They are not part of a snapshot.
-    skipped: Vec<Range<Time>>,
     /// After [`Task::stop`]: the id of the next node to finish.
     finishing: Option<usize>,
     /// The task stops because of [`Task::suspend`].
@@ -175,7 +172,6 @@ impl Task {
             points: 0,
             first_input: None,
             input_since: BTreeMap::new(),
-            skipped: Vec::new(),
             finishing: None,
             is_suspending: false,
         })

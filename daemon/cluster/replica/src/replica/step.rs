@@ -146,7 +146,7 @@ impl Replica {
         let Some(overflow) = self.inbox.reached_overflow() else { return };
         self.inbox.overflow = None;
         let from = self.clock.wall;
-        self.skip_to(overflow.until, SnapshotOrigin::Stop, now);
+        self.skip_to(overflow.until, SnapshotOrigin::Loss, now);
         let why = "its queue was full".to_owned();
         self.outputs.push_back(Output::Gap(Gap { from, until: self.clock.wall, why }));
     }

@@ -71,13 +71,8 @@ impl Task {
         };
         let groups = read().expect("a node can read the state of one that it continues");
 
-        let resumption = Resumption {
-            origin: SnapshotOrigin::Peer,
-            taken: now,
-            now,
-            groups: &groups,
-            skipped: &[],
-        };
+        let resumption =
+            Resumption { origin: SnapshotOrigin::Peer, taken: now, now, groups: &groups };
         self.graph.slots.iter_mut().for_each(|slot| slot.resume(&resumption));
     }
 

@@ -6,9 +6,6 @@ use super::{ClockStep, Task};
 use crate::snapshot::{self, Resumption, Snapshot, SnapshotError, SnapshotOrigin, SnapshotTimes};
 use crate::split_points::SplitPoints;
 
-/// A task remembers this many gaps.
-const MAX_SKIPPED: usize = 64;
-
 impl Task {
     /// Copies the state of all nodes. Statistics, and messages that are queued behind an open
     /// request, are left out.
@@ -53,8 +50,7 @@ impl Task {
             slot.restore(&mut from)?;
             slot.info.is_empty = false;
         }
-        let resumption =
-            Resumption { origin, taken: times.taken, now, groups: &from.groups, skipped: &[] };
+        let resumption = Resumption { origin, taken: times.taken, now, groups: &from.groups };
         self.graph.slots.iter_mut().for_each(|slot| slot.resume(&resumption));
         // The clock that took the snapshot was ahead of this one.
         if let Some(step) = ClockStep::between(times.taken, now).filter(|step| step.is_back()) {
@@ -65,18 +61,7 @@ impl Task {
 
     /// Adapts the state to a gap from `taken` until `now`, which is not going to be filled.
     pub fn skip(&mut self, origin: SnapshotOrigin, taken: Time, now: Time) {
-        // A queue that keeps overflowing loses its points in many short gaps, so those add up. The
-        // points of a stall are only late.
-        let is_loss = matches!(origin, SnapshotOrigin::Stop | SnapshotOrigin::Crash);
-        let skipped = if is_loss { self.skipped.as_slice() } else { &[] };
-        let resumption = Resumption { origin, taken, now, groups: &[], skipped };
+        let resumption = Resumption { origin, taken, now, groups: &[] };
         self.graph.slots.iter_mut().for_each(|slot| slot.resume(&resumption));
-
-        if is_loss {
-            if self.skipped.len() == MAX_SKIPPED {
-                self.skipped.remove(0);
-            }
-            self.skipped.push(taken..now);
-        }
     }
 }

@@ -53,16 +53,21 @@ fn a_deadman_notices_a_host_that_died_during_a_restart_and_blames_no_other() {
 }
 
 #[test]
-fn short_gaps_add_up_to_a_downtime_if_they_lie_in_one_interval() {
-    for (gaps, is_judged) in [([110, 210], true), ([210, 250], false)] {
+fn a_deadman_skips_an_interval_in_which_any_write_was_lost() {
+    let cases = [
+        (SnapshotOrigin::Loss, 210, false),
+        (SnapshotOrigin::Loss, 90, true),
+        (SnapshotOrigin::Stall, 210, true),
+    ];
+    for (origin, gap_end, is_judged) in cases {
         let mut bench = start("stream|from().groupBy('k')|deadman(0.0, 100s).topic('x')");
         for second in (0..=300).step_by(10) {
             at(&mut bench, second, if second < 200 { &["a", "b"] } else { &["a"] });
-            if gaps.contains(&second) {
-                bench.task.skip(SnapshotOrigin::Stop, Time((second - 6) * SECOND), bench.clock);
+            if second == gap_end {
+                bench.task.skip(origin, Time((second - 1) * SECOND), bench.clock);
             }
         }
-        assert_eq!(bench.text().contains("CRITICAL"), is_judged, "{gaps:?}");
+        assert_eq!(bench.text().contains("CRITICAL"), is_judged, "{origin:?} until {gap_end} s");
     }
 }
 
