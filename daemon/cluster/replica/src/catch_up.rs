@@ -153,7 +153,7 @@ impl CatchUp {
         }
 
         // There is no history to read, or no way to read it. The new nodes must stop asking for
-        // one, because the task takes no snapshot while they do.
+        // one, because no member can copy the task while they do.
         state.task.take_history(None);
         let mut missed = state.missed?;
 
@@ -412,7 +412,7 @@ impl CatchUp {
                 state.missed = Some(*missed);
                 match is_live {
                     // The task must not report incidents that were over when it was enabled.
-                    _ if self.clock < missed.enabled => Sending::Nothing,
+                    _ if self.clock < state.enabled => Sending::Nothing,
                     // What has happened since the task restarted has only been delayed, so it
                     // counts as usual. So does a live point.
                     _ if missed.was_down() && state.began < self.clock => Sending::All,

@@ -64,8 +64,8 @@ pub enum Output {
     FellBehind(Cause),
     /// The task has another state now. Ignore the responses to its earlier requests.
     Copied,
-    /// The task is live for the first time. This follows all effects of catching up, and
-    /// [`Input::TaskCaughtUp`] must reach the member after them.
+    /// The task is live, and writers have had the time to return after its start. This follows
+    /// all effects of catching up, and [`Input::TaskCaughtUp`] must reach the member after them.
     CaughtUp,
 }
 
@@ -121,7 +121,7 @@ impl Replica {
     /// `stored` one.
     pub fn running(spec: Arc<TaskSpec>, task: Task, stored: Option<State>, now: Now) -> Self {
         let is_blank = stored.is_none();
-        let state = stored.unwrap_or_else(|| State::empty(task, now.wall));
+        let state = stored.unwrap_or_else(|| State::empty(task, &spec, now.wall));
         let mut replica = Self::new(spec, state, Phase::Loading, now);
         replica.transition(Event::Loaded { now, is_blank });
         // The member does not know of the task yet, so it needs no report of its progress.
@@ -139,7 +139,8 @@ impl Replica {
             log.last_shared(&spec.settings.dbrps),
         );
         let phase = Phase::Starting { search: search.into(), has_inherited: false };
-        Self::new(spec, State::empty(task, now.wall), phase, now)
+        let state = State::empty(task, &spec, now.wall);
+        Self::new(spec, state, phase, now)
     }
 
     /// Like [`Replica::starting`], for a task that has the state of its previous version. All
@@ -242,11 +243,12 @@ impl Replica {
         TaskProgress { is_warm, is_taking_over, ..TaskProgress::READY }
     }
 
-    /// Returns `None` while it has no state, or still lacks its history.
+    /// Returns `None` while it has no state, not even that of its previous version.
     pub fn snapshot(&self, now: Time) -> Option<Snapshot> {
         let is_current = self.inbox.is_empty() && self.is_live() && self.polls.is_none();
         let taken = if is_current { now } else { self.clock.wall.min(now) };
-        self.has_state().then(|| self.state.snapshot(taken)).flatten()
+        let has_state = self.has_state() || self.phase.has_inherited();
+        has_state.then(|| self.state.snapshot(taken, now))
     }
 
     /// Queues points. Writes must come in the order of the log.
@@ -379,7 +381,9 @@ impl Replica {
     }
 
     fn poll_caught_up(&mut self) -> Option<Output> {
-        if self.has_caught_up || !matches!(self.phase, Phase::Running) {
+        // Until the writers are back, their buffers may hold the end of an incident.
+        let has_all_points = self.writers_back.is_some_and(|back| back <= self.clock.into());
+        if self.has_caught_up || !has_all_points || !matches!(self.phase, Phase::Running) {
             return None;
         }
         self.has_caught_up = true;

@@ -39,7 +39,7 @@ pub struct TaskSpec {
     /// True if the task reads what another task writes to InfluxDB. That other task has to catch up
     /// first.
     pub reads_results: bool,
-    /// When the task was last enabled. It sends nothing about earlier times.
+    /// When the task was last enabled, or restarted by an edit.
     pub enabled: Time,
 }
 
@@ -98,6 +98,8 @@ pub struct State {
     pub(crate) includes: Vec<LogPosition>,
     /// When the task began to get live points. Its history ends there, unless it has missed some.
     pub(crate) began: Time,
+    /// See [`SnapshotTimes::enabled`]. The task sends nothing about earlier times.
+    pub(crate) enabled: Time,
     /// Set if InfluxDB has points that the task should have got.
     pub(crate) missed: Option<Missed>,
 }
@@ -113,8 +115,6 @@ pub(crate) struct Missed {
     pub(crate) clock: Time,
     /// Why the task has missed the points: [`SnapshotOrigin::Peer`] if it was running meanwhile.
     pub(crate) origin: SnapshotOrigin,
-    /// See [`TaskSpec::enabled`].
-    pub(crate) enabled: Time,
 }
 
 impl Missed {
@@ -129,13 +129,13 @@ impl Missed {
 }
 
 impl State {
-    fn new(task: Task, gap: (Time, Time), now: Time) -> Self {
-        Self { task, gap, includes: Vec::new(), began: now, missed: None }
+    fn new(task: Task, gap: (Time, Time), enabled: Time, now: Time) -> Self {
+        Self { task, gap, includes: Vec::new(), began: now, enabled, missed: None }
     }
 
     /// The state of a task that has just started.
-    pub(crate) fn empty(task: Task, now: Time) -> Self {
-        Self::new(task, (Time(0), now), now)
+    pub(crate) fn empty(task: Task, spec: &TaskSpec, now: Time) -> Self {
+        Self::new(task, (Time(0), now), spec.enabled, now)
     }
 
     /// Continues a task that has just started from its snapshot on the disk.
@@ -150,7 +150,10 @@ impl State {
     ) -> Result<Self, SnapshotError> {
         let taken = stored.times.taken;
         let task = task.restore(&stored.bytes, SnapshotOrigin::Peer, taken.min(now))?;
-        let mut state = Self::new(task, (taken, now), now);
+        // The task may have been disabled between an older snapshot and its last start.
+        let is_current = stored.times.saved >= spec.enabled;
+        let enabled = if is_current { stored.times.enabled } else { spec.enabled };
+        let mut state = Self::new(task, (taken, now), enabled, now);
         let will_read = state.miss(spec, taken.min(now), taken.min(now), stored.origin);
         if !will_read {
             state.task.skip(stored.origin, taken, now);
@@ -162,9 +165,9 @@ impl State {
     /// cannot make up for that.
     pub fn recover(task: Task, spec: &TaskSpec, now: Time) -> Option<Self> {
         let since = Some(spec.enabled).filter(|at| (now.minus(spec.catch_up)..now).contains(at))?;
-        let mut state = Self::new(task, (Time(0), now), now);
+        let mut state = Self::empty(task, spec, now);
         let origin = SnapshotOrigin::Crash;
-        state.missed = Some(Missed { since, from: since, clock: since, origin, enabled: since });
+        state.missed = Some(Missed { since, from: since, clock: since, origin });
         Some(state)
     }
 
@@ -196,20 +199,19 @@ impl State {
     ) -> bool {
         let is_stored = spec.catch_up.0 > 0 && !self.task.seen.is_fed_directly;
         if is_stored {
-            let enabled = spec.enabled;
             let since = self.watermark(spec, since);
             let from =
-                self.task.seen.read_from(since).max(since.min(enabled).minus(USUAL_LATENESS));
-            self.missed.get_or_insert(Missed { since, from, clock, origin, enabled });
+                self.task.seen.read_from(since).max(since.min(self.enabled).minus(USUAL_LATENESS));
+            self.missed.get_or_insert(Missed { since, from, clock, origin });
         }
         is_stored
     }
 
-    /// Returns `None` while the task lacks its history.
-    pub fn snapshot(&self, now: Time) -> Option<Snapshot> {
-        let taken = self.missed.map_or(now, |missed| missed.since.min(missed.clock));
-        let times = SnapshotTimes { gap: self.gap, taken };
-        (self.task.lookback().0 == 0).then(|| self.task.snapshot(times))
+    /// Takes a snapshot of a task whose timers have run until `clock`.
+    pub fn snapshot(&self, clock: Time, now: Time) -> Snapshot {
+        let taken = self.missed.map_or(clock, |missed| missed.since.min(missed.clock));
+        let Self { gap, enabled, .. } = *self;
+        self.task.snapshot(SnapshotTimes { gap, taken, saved: now, enabled })
     }
 
     /// Continues a task that has just started from the state of another member.
@@ -226,7 +228,7 @@ impl State {
         taken: Option<Time>,
         now: Time,
     ) -> Result<Option<Self>, SnapshotError> {
-        let gap = SnapshotTimes::from_snapshot(&copy.snapshot)?.gap;
+        let SnapshotTimes { gap, enabled, .. } = SnapshotTimes::from_snapshot(&copy.snapshot)?;
         let (from, to) = gap;
         let lacks =
             |taken| from.plus(ABOUT_EQUAL) < taken && taken < to && now.since(to) < TOGETHER;
@@ -234,6 +236,6 @@ impl State {
             return Ok(None);
         }
         let task = task.restore(&copy.snapshot, SnapshotOrigin::Peer, now)?;
-        Ok(Some(Self { includes: copy.includes.clone(), ..Self::new(task, gap, now) }))
+        Ok(Some(Self { includes: copy.includes.clone(), ..Self::new(task, gap, enabled, now) }))
     }
 }

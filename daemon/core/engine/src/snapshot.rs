@@ -23,7 +23,7 @@ use crate::memory_budget::Sharing;
 use crate::split_points::Parts;
 
 /// The first byte of a snapshot. Increase it whenever a node saves other fields.
-const FORMAT: u8 = 17;
+const FORMAT: u8 = 18;
 
 /// The reason why a snapshot cannot be restored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -56,7 +56,12 @@ pub enum SnapshotOrigin {
 pub struct SnapshotTimes {
     /// The beginning and end of the last period in which no member kept this state up to date.
     pub gap: (Time, Time),
+    /// The state includes the points until this time.
     pub taken: Time,
+    /// When the snapshot was made. That is later than `taken` if the task was lagging.
+    pub saved: Time,
+    /// When the task was enabled. Edits of the running task don't change this.
+    pub enabled: Time,
 }
 
 /// Copies of the fields that a node saves.
@@ -69,6 +74,8 @@ pub struct Snapshot {
     pub(crate) outage: Option<Box<Outage>>,
     pub(crate) parts: Parts,
     pub(crate) input_since: BTreeMap<usize, Time>,
+    /// The ids of the nodes that have yet to read their history.
+    pub(crate) empty_nodes: Vec<usize>,
     pub(crate) nodes: Vec<(Str, SavedFields)>,
     pub(crate) _sharing: Sharing,
 }
@@ -91,11 +98,14 @@ impl Snapshot {
         to.plain(&FORMAT);
         to.plain(&self.times.gap);
         to.plain(&self.times.taken);
+        to.plain(&self.times.saved);
+        to.plain(&self.times.enabled);
         to.plain(&self.nodes.len());
         self.seen.encode(&mut to);
         self.outage.encode(&mut to);
         self.parts.encode(&mut to);
         self.input_since.encode(&mut to);
+        self.empty_nodes.encode(&mut to);
         for (name, fields) in self.nodes {
             name.encode(&mut to);
             for field in fields {
@@ -108,6 +118,11 @@ impl Snapshot {
 }
 
 impl SnapshotTimes {
+    /// The times of a snapshot that is only passed from one task to another, at this time.
+    pub(crate) fn at(now: Time) -> Self {
+        Self { gap: (now, now), taken: now, saved: now, enabled: now }
+    }
+
     /// Reads the times of an encoded snapshot.
     ///
     /// # Errors
@@ -127,7 +142,13 @@ pub(crate) fn open(bytes: &[u8]) -> Result<(SnapshotTimes, Decoder<'_>), Snapsho
         [other, ..] => return Err(SnapshotError::Format(*other)),
         [] => return Err(SnapshotError::Damaged),
     };
-    Ok((SnapshotTimes { gap: from.read()?, taken: from.read()? }, from))
+    let times = SnapshotTimes {
+        gap: from.read()?,
+        taken: from.read()?,
+        saved: from.read()?,
+        enabled: from.read()?,
+    };
+    Ok((times, from))
 }
 
 /// The circumstances in which nodes continue from a snapshot.

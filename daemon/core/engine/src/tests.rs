@@ -226,7 +226,7 @@ impl Bench {
 
     /// Encodes the task's state.
     fn snapshot(&self) -> Vec<u8> {
-        self.task.snapshot(SnapshotTimes { gap: (Time(0), Time(0)), taken: self.clock }).encode()
+        self.task.snapshot(SnapshotTimes::at(self.clock)).encode()
     }
 
     /// Replaces the task with one that continues from a snapshot.

@@ -71,7 +71,8 @@ impl Replica {
             && !self.is_ahead_of_log(Instant::from(now), last, log);
         let is_served =
             request.needs.is_some_and(|needs| is_ready && self.has_all(from, needs, last, log));
-        let snapshot = is_served.then(|| self.snapshot(now.wall)).flatten();
+        let has_history = self.state.task.lookback().0 == 0;
+        let snapshot = (is_served && has_history).then(|| self.snapshot(now.wall)).flatten();
 
         Ok(StateOffer {
             snapshot: snapshot.ok_or(StateReply::Running)?,

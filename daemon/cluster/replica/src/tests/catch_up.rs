@@ -65,6 +65,7 @@ struct Lab {
     is_reading: bool,
     /// InfluxDB answers no read.
     is_slow: bool,
+    has_caught_up: bool,
     probes: usize,
     topic: Topic,
     sent: Vec<String>,
@@ -99,6 +100,7 @@ impl Lab {
             known: 0,
             is_reading: false,
             is_slow: false,
+            has_caught_up: false,
             probes: 0,
             topic: Topic::default(),
             sent: Vec::new(),
@@ -202,6 +204,7 @@ impl Lab {
                     Output::Read(_) if !self.is_slow => replica.handle_slice(self.read()),
                     Output::Probe => self.log.request_probe(&[dbrp()]),
                     Output::StartPolling => self.log.start_polling(&dbrp()),
+                    Output::CaughtUp => self.has_caught_up = true,
                     Output::Gap(gap) => self.gaps.push(gap),
                     _ => {}
                 }
@@ -326,6 +329,64 @@ fn a_state_is_not_served_while_it_lacks_the_points_of_a_gap() {
         let served = replica.serve(now, id(1), &request, lab.log.last(), &lab.log);
         assert_eq!(served.is_ok(), is_served, "{probe:?}");
     }
+}
+
+#[test]
+fn an_unread_gap_survives_an_edit_and_another_restart() {
+    let events_from_gap = |lab: Lab| -> Vec<_> {
+        let is_in_gap = |event: &String| ("host=a 135".."host=a 190").contains(&event.as_str());
+        lab.finish().into_iter().filter(is_in_gap).collect()
+    };
+    let rule = RULES[1];
+    let mut undisturbed = Lab::new(rule);
+    undisturbed.start(None);
+    let expected = events_from_gap(undisturbed);
+    assert!(!expected.is_empty());
+
+    // After the second rule, the edited task also lacks its history.
+    for previous_rule in [rule, "|alert().crit(lambda: \"v\" > 1)"] {
+        let mut lab = Lab::new(previous_rule);
+        lab.start(None);
+        lab.run_until(130);
+        let stored = lab.snapshot(SnapshotOrigin::Stop);
+        lab.replica = None;
+        lab.run_until(190);
+
+        let now = lab.now().wall;
+        let old = State::restore(lab.spec.start().expect("valid"), &lab.spec, &stored, now);
+        let edited = Arc::into_inner(spec(rule, true)).expect("not shared");
+        lab.spec = Arc::new(TaskSpec { enabled: now, ..edited });
+        let task = lab.spec.start().expect("valid");
+        lab.is_slow = true;
+        lab.start(Some(State::inherit(task, &old.expect("valid"), now)));
+        let stored = lab.snapshot(SnapshotOrigin::Stop);
+
+        lab.is_slow = false;
+        lab.run_until(191);
+        lab.restart(&stored);
+        assert_eq!(events_from_gap(lab), expected, "{previous_rule}");
+    }
+}
+
+#[test]
+fn a_task_has_caught_up_only_when_the_writers_have_returned() {
+    let mut lab = Lab::new(RULES[1]);
+    lab.start(None);
+    lab.run_until(10);
+    let stored = lab.snapshot(SnapshotOrigin::Stop);
+    let now = lab.now();
+    let task = || lab.spec.start().expect("valid");
+    let state = State::restore(task(), &lab.spec, &stored, now.wall).expect("valid");
+    let mut replica = Replica::running(lab.spec.clone(), task(), Some(state), now);
+    replica.handle_status(now, &SourceStatus { outage: None, readable_for: Some(Duration::ZERO) });
+    lab.replica = Some(replica);
+    lab.has_caught_up = false;
+
+    let writers_back = lab.second + lab.spec.writer_delay().to_std().as_secs();
+    lab.run_until(writers_back - 1);
+    assert!(lab.replica.as_ref().is_some_and(Replica::is_live) && !lab.has_caught_up);
+    lab.run_until(writers_back + 1);
+    assert!(lab.has_caught_up);
 }
 
 #[test]

@@ -265,6 +265,7 @@ impl World {
         if is_alone && inherited.is_none() {
             self.observed.loaded = self.now;
         }
+        let is_edited = inherited.is_some();
         let replica = match inherited {
             _ if is_alone => {
                 let state = inherited.or_else(|| self.restore_or_recover(n, &spec, is_boot));
@@ -288,6 +289,9 @@ impl World {
             reading: None,
         };
         self.nodes[n].runner.tasks.insert(id.clone(), running);
+        if is_edited {
+            self.save(n, &id);
+        }
         self.input(n, Input::TaskStarted(TaskStarted { id, inline, version, progress }));
     }
 
@@ -409,14 +413,7 @@ impl World {
                 self.task_mut(n, task).copies += 1;
                 self.decided.add("copied", 1);
             }
-            Output::CaughtUp => {
-                self.input(n, Input::TaskCaughtUp(task.clone()));
-                let saved = self.nodes[n].disk.snapshots.get(task);
-                let is_edited = saved.is_some_and(|(_, key)| *key != version);
-                if is_edited {
-                    self.save(n, task);
-                }
-            }
+            Output::CaughtUp => self.input(n, Input::TaskCaughtUp(task.clone())),
         }
     }
 }

@@ -25,7 +25,7 @@ impl Task {
 
         // Nodes can exchange their state only in its encoded form.
         let nodes = pairs().map(|(_, id)| ("".into(), old.graph.slots[id].save())).collect();
-        let times = SnapshotTimes { gap: (now, now), taken: now };
+        let times = SnapshotTimes::at(now);
         let parts = old.graph.context.split.parts();
         let bytes = Snapshot {
             times,
@@ -33,6 +33,7 @@ impl Task {
             outage: old.graph.context.outage.clone(),
             parts,
             input_since: BTreeMap::new(),
+            empty_nodes: Vec::new(),
             nodes,
             _sharing: old.account.sharing(),
         }
@@ -48,6 +49,7 @@ impl Task {
             self.graph.context.outage = from.read()?;
             self.graph.context.split = SplitPoints::new(from.read()?, &self.plan);
             self.input_since = from.read()?;
+            from.read::<Vec<usize>>()?;
             for (id, old_id) in pairs() {
                 self.input_since.extend(old.input_since.get(&old_id).map(|since| (id, *since)));
                 from.read::<model::Str>()?;

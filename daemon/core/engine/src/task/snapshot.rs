@@ -13,12 +13,15 @@ impl Task {
         let nodes = self.graph.slots.iter().map(|slot| (slot.info.name.clone(), slot.save()));
         let parts = self.graph.context.split.parts();
         let input_since = self.input_since.clone();
+        let empty = self.graph.slots.iter().enumerate().filter(|(_, slot)| slot.info.is_empty);
+        let lacks_history = self.lookback().0 > 0;
         Snapshot {
             times,
             seen: self.seen.clone(),
             outage: self.graph.context.outage.clone(),
             parts,
             input_since,
+            empty_nodes: empty.filter(|_| lacks_history).map(|(id, _)| id).collect(),
             nodes: nodes.collect(),
             _sharing: self.account.sharing(),
         }
@@ -43,12 +46,13 @@ impl Task {
         self.graph.context.outage = from.read()?;
         self.graph.context.split = SplitPoints::new(from.read()?, &self.plan);
         self.input_since = from.read()?;
-        for slot in &mut self.graph.slots {
+        let empty_nodes: Vec<usize> = from.read()?;
+        for (id, slot) in self.graph.slots.iter_mut().enumerate() {
             if from.read::<Str>()? != slot.info.name {
                 return Err(SnapshotError::OtherNodes);
             }
             slot.restore(&mut from)?;
-            slot.info.is_empty = false;
+            slot.info.is_empty = empty_nodes.contains(&id);
         }
         let resumption = Resumption { origin, taken: times.taken, now, groups: &from.groups };
         self.graph.slots.iter_mut().for_each(|slot| slot.resume(&resumption));

@@ -27,8 +27,7 @@ fn a_snapshot_keeps_its_content_while_the_task_goes_on() {
     let mut bench = start("stream|from().groupBy('k')|cumulativeSum('v').as('n')|httpOut('o')");
     at(&mut bench, 1, &["a", "b"]);
     let expected = bench.task.http_out("o");
-    let snapshot =
-        bench.task.snapshot(SnapshotTimes { gap: (Time(0), Time(0)), taken: bench.clock });
+    let snapshot = bench.task.snapshot(SnapshotTimes::at(bench.clock));
     at(&mut bench, 2, &["a", "c"]);
     bench.restore(&snapshot.encode(), SnapshotOrigin::Peer);
     assert_eq!(bench.task.http_out("o"), expected);
@@ -161,7 +160,7 @@ fn a_restored_alert_inhibits_before_its_next_point() {
     bench.write(&["m v=9 1"]);
     bench.restart(Duration(0));
     assert!(is_inhibited());
-    let _snapshot = bench.task.snapshot(SnapshotTimes { gap: (Time(0), Time(0)), taken: Time(0) });
+    let _snapshot = bench.task.snapshot(SnapshotTimes::at(Time(0)));
     bench.write(&["m v=1 2"]);
     assert!(!is_inhibited(), "a snapshot that is still being written does not count");
 }
@@ -218,7 +217,7 @@ fn the_format_changes_only_with_its_number() {
     let (mut bench, snapshot) = snapshot_of_all_nodes();
     let digest = (snapshot[0], xxhash_rust::xxh3::xxh3_64(&snapshot));
     // If this fails, increase `FORMAT`, so that an upgrade ignores the old snapshots.
-    expect_test::expect!["(11, 45290811fd4a79ab)"].assert_eq(&format!("{digest:x?}"));
+    expect_test::expect!["(12, 353b829ce8d27d23)"].assert_eq(&format!("{digest:x?}"));
     bench.restore(&snapshot, SnapshotOrigin::Peer);
     assert_eq!(bench.snapshot(), snapshot);
 }

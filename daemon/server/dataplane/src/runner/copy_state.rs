@@ -152,7 +152,7 @@ impl Runner {
     /// Restores a task from the disk, unless it has been disabled for too long since then.
     pub(super) fn load(&self, spec: &TaskSpec) -> Option<State> {
         let stored = self.snapshots.read(&spec.settings.task_id, spec.key)?;
-        if stored.times.taken.plus(KEPT_FOR) < spec.enabled {
+        if stored.times.saved.plus(KEPT_FOR) < spec.enabled {
             return None;
         }
         let task = start_task(&spec.plan, &spec.settings).ok()?;

@@ -71,7 +71,7 @@ impl Runner {
             self.just_disabled.lock().extract_if(.., |id, task| matches(id, task)).collect();
         for (id, InterruptedTask { handle, state, since }) in due {
             self.drop_points(&handle);
-            if let Some(snapshot) = state.and_then(|state| state.snapshot(since)) {
+            if let Some(snapshot) = state.map(|state| state.snapshot(since, since)) {
                 let key = handle.spec.key;
                 warn_if_unsaved(self.on_disk(move |files| files.write(&id, key, snapshot)).await);
             }

@@ -8,7 +8,6 @@ use futures::stream::FuturesUnordered;
 use member::Input;
 use platform::system::{clock, panics};
 use replica::Stop;
-use tokio::sync::oneshot;
 use tokio::task::spawn_blocking;
 use tokio::time::Instant;
 
@@ -78,17 +77,10 @@ impl Runner {
         warn_if_unsaved(result);
     }
 
-    /// Saves an edited task as soon as it has caught up. Until then, the disk has only the snapshot
-    /// of the previous version, which a restart would ignore.
-    pub(super) async fn save_after_edit(
-        self: Arc<Self>,
-        id: String,
-        caught_up: oneshot::Receiver<()>,
-    ) {
-        // This fails if the task stops first.
-        if caught_up.await.is_ok() {
-            warn_if_unsaved(self.save_if_changed(id, false).await);
-        }
+    /// Saves a task that was just edited. Until then, the disk has only the snapshot of the
+    /// previous version, which a restart would ignore.
+    pub(super) async fn save_after_edit(self: Arc<Self>, id: String) {
+        warn_if_unsaved(self.save_if_changed(id, false).await);
     }
 
     async fn save_if_changed(&self, id: String, is_refresh: bool) -> io::Result<()> {

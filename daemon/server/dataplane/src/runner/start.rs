@@ -9,7 +9,6 @@ use model::Str;
 use parking_lot::Mutex;
 use platform::system::clock;
 use replica::{Replica, State, TaskSpec};
-use tokio::sync::oneshot;
 use tokio::task::block_in_place;
 
 use super::copy_state::Supplying;
@@ -106,9 +105,6 @@ impl Runner {
         running.is_saved.set(!has_inherited);
         running.writes_history =
             self.context.history_influxdb && !spec.plan.writes_to(chronograf::DATABASE);
-        let (on_caught_up, caught_up) = oneshot::channel();
-        let saves_early = has_inherited && self.context.saves_while_running;
-        running.on_caught_up = saves_early.then_some(on_caught_up);
         let progress = running.replica.progress();
         let worker = handle.worker.clone();
         if has_state {
@@ -125,8 +121,8 @@ impl Runner {
         );
         drop(held_writes);
         self.handles.lock().insert(definition.id.clone(), handle);
-        if saves_early {
-            tokio::spawn(self.clone().save_after_edit(definition.id.clone(), caught_up));
+        if has_inherited && self.context.saves_while_running {
+            tokio::spawn(self.clone().save_after_edit(definition.id.clone()));
         }
         Ok(())
     }

@@ -69,8 +69,6 @@ pub struct RunningTask {
     pub(crate) writes_history: bool,
     /// It has done nothing since the last snapshot for the disk.
     pub(crate) is_saved: Cell<bool>,
-    /// Signaled when the task is live for the first time.
-    pub(crate) on_caught_up: Option<oneshot::Sender<()>>,
     /// The last time whose points it could not read from InfluxDB.
     pub gap: Option<Box<Gap>>,
     pub account: Account,
@@ -102,7 +100,6 @@ impl RunningTask {
             version: 0,
             writes_history: false,
             is_saved: Cell::new(true),
-            on_caught_up: None,
             gap: None,
             account: Account::NEW,
             readers: Vec::new(),
@@ -159,14 +156,7 @@ impl RunningTask {
             }
             Output::Tell(input) => host.tell(input),
             Output::Copied => host.copied(self),
-            Output::CaughtUp => {
-                host.caught_up(self);
-                if let Some(signal) = self.on_caught_up.take() {
-                    // A periodic save may have found no snapshot to take while the task caught up.
-                    self.is_saved.set(false);
-                    let _ = signal.send(());
-                }
-            }
+            Output::CaughtUp => host.caught_up(self),
             Output::FellBehind(cause @ Cause::Gap(_)) => {
                 tracing::debug!(service = "tasks", task = %self.id(), %cause, "the task is behind");
             }
