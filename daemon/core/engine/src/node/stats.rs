@@ -246,9 +246,8 @@ impl RunningNode for StatsNode {
 
     fn clock_stepped(&mut self, step: ClockStep) {
         let Stats { interval, align } = self.definition;
-        // Rounds up, because a count over a short time looks like silence. Only a tenth may be cut
-        // off.
-        let aligned = |time: Time| time.minus(Duration(interval.0 / 10)).truncate(interval);
+        // Rounds up, because a count over less than the interval can look like silence.
+        let aligned = |time: Time| time.minus(Duration(1)).truncate(interval);
         let next = self.next.map(|next| step.moved(next, interval));
         self.next = next.map(|next| if align { aligned(next).plus(interval) } else { next });
     }

@@ -68,6 +68,15 @@ fn a_deadman_reports_the_silence_after_a_step_and_none_before() {
 }
 
 #[test]
+fn a_step_does_not_shorten_the_interval_of_a_deadman() {
+    for off in [1, 2, 19, HOUR + 1, -1, -19] {
+        let mut bench = start("stream|from()|deadman(0.0, 20s).stateChangesOnly().topic('t')");
+        let seconds = (1..=100).map(|s| (if s < 30 { 0 } else { off }, s % 20 == 0));
+        assert_eq!(play(&mut bench, seconds, "raise"), [0; 0], "{off}");
+    }
+}
+
+#[test]
 fn timers_and_windows_go_on_after_a_step() {
     let post = "|httpPost('x/o')";
     let two = "var m = stream|from()\nm|where(lambda: FALSE)|stats(1s)|union(m|stats(3s))";
