@@ -15,10 +15,10 @@ use tick::TaskType;
 
 use super::Alert;
 use super::run::AlertNode;
-use crate::Outage;
 use crate::graph::Out;
 use crate::message::GroupedPoint;
 use crate::node::{RunningNode as _, StartContext};
+use crate::{ClockStep, Outage};
 
 /// The field with the reason for the outage; empty if there is none.
 const REASON: &str = "influxdb";
@@ -46,6 +46,8 @@ pub(super) struct OutageWatch {
     reported: Option<Time>,
     /// When points first arrived although InfluxDB had been down for a whole interval.
     flowed: Option<Time>,
+    /// The end of the last count that may span a step of the clock.
+    stepped_until: Option<Time>,
     /// The first count of zero that was ignored since one was evaluated.
     ignored_since: Option<Time>,
 }
@@ -82,6 +84,7 @@ impl OutageWatch {
             alert,
             reported: None,
             flowed: None,
+            stepped_until: None,
             ignored_since: None,
         }))
     }
@@ -114,6 +117,10 @@ impl OutageWatch {
             self.report(*time, fields, Str::default(), out);
         }
         self.fires_only_on_silence && !is_silent
+    }
+
+    pub(super) fn clock_stepped(&mut self, step: ClockStep) {
+        self.stepped_until = Some(step.now.plus(self.interval).plus(self.interval));
     }
 
     /// True if an outage can have distorted the count at this time.
@@ -166,7 +173,8 @@ impl OutageWatch {
         let is_before_end = |at: Time| outage.end.is_some_and(|end| at.plus(self.interval) < end);
         self.flowed = self.flowed.filter(|at| *at > outage.since && (lasts || is_before_end(*at)));
         let flows = self.flowed.is_some_and(|at| at < time);
-        if lasts && !is_silent {
+        // A count that spans a step of the clock can include points from before the outage.
+        if lasts && !is_silent && self.stepped_until < Some(time) {
             self.flowed.get_or_insert(time);
         }
         flows

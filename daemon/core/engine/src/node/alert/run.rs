@@ -301,6 +301,7 @@ impl RunningNode for AlertNode {
 
     fn clock_stepped(&mut self, step: ClockStep) {
         self.expiry.iter_mut().for_each(|expiry| expiry.clock_stepped(step));
+        self.outage.iter_mut().for_each(|outage| outage.clock_stepped(step));
     }
 
     fn wakes_at(&self) -> Option<Time> {
