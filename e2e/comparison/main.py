@@ -88,6 +88,7 @@ def play(stage, steps, complete, options):
     for name, fault in steps:
         # A fault during the recovery from the last one would be a double fault.
         lab.wait_until_caught_up()
+        tasks.wait_until_deadman_resumes(lab)
         lab.say(name)
         first = int(time.time())
         fault(stage)

@@ -240,6 +240,16 @@ def define(lab, tasks):
         lab.wait_for_first_poll()
 
 
+def wait_until_deadman_resumes(lab):
+    """After a restart of all members, the deadman takes no points until writers have returned."""
+
+    def has_resumed(member):
+        return member.get('/tasks/deadman')['stats']['node-stats']['stream0']['emitted'] > 0
+
+    for member in lab.runners().get('deadman', []):
+        until('the deadman has resumed on %s' % member, lambda: has_resumed(member), 60 + lab.poll_delay, interval=0.5)
+
+
 def wait_until_processed(lab, name, end):
     """Waits until all members of a task with a result per sample have had those before `end`."""
 
