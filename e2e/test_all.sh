@@ -60,7 +60,7 @@ gaps_and_polling() {
 # The parts would download these themselves, while nothing else runs.
 downloads() {
     local name
-    for name in agents checkers ruff browser containers; do
+    for name in agents checkers ruff mypy browser containers; do
         step e2e/install/python_tools.sh $name
     done
 }
@@ -102,12 +102,13 @@ part_charts() {
     step cargo test --quiet --test charts
 }
 
-part lint 4 'formats, and lints of Rust, Python and workflows'
+part lint 4 'formats, types, and lints of Rust, Python, JavaScript and workflows'
 part_lint() {
     packages python3-venv shellcheck
     step cargo fmt --all --check
     step e2e/ruff.sh format --check
     step e2e/ruff.sh check
+    step e2e/check_scripts.sh
     step with_tool actionlint
     # Clippy locks the folder of the build. The parts below need no cargo, and mostly wait.
     background clippy
@@ -161,7 +162,7 @@ part_images() { with_containers e2e/containers/run.sh; }
 # Install now, so that neither sudo's question nor a missing tool turns up half an hour into the run.
 if [ $# = 0 ]; then
     packages --tests --browser
-    e2e/install/tools.sh helm actionlint mdbook >/dev/null || exit
+    e2e/install/tools.sh helm actionlint biome mdbook >/dev/null || exit
     background downloads
 fi
 run_parts "$@"

@@ -6,6 +6,7 @@
 #     browser       pytest, the driver and the checks for the tests of the status page
 #     checkers      the checkers for rendered charts and JSON Schemas
 #     containers    pytest, for the tests of the images
+#     mypy          the type checker of Python
 #     ruff          the formatter and linter of Python
 #     schemathesis  generates requests from openapi.yaml
 set -euo pipefail
@@ -20,10 +21,11 @@ checkers)
     options+=(--no-compile) # most of their modules are never imported
     ;;
 containers) wanted=("$pytest" pytest-xdist==3.9.0) ;;
+mypy) wanted=(mypy==2.5.0) ;;
 ruff) wanted=(ruff==0.17.8) ;;
 schemathesis) wanted=(schemathesis==4.32.5 hypothesis==6.179.0) ;;
 *)
-    echo "invalid set '${1-}': expected agents, browser, checkers, containers, ruff or schemathesis" >&2
+    echo "invalid set '${1-}': expected agents, browser, checkers, containers, mypy, ruff or schemathesis" >&2
     exit 1
     ;;
 esac

@@ -1,9 +1,10 @@
 #!/usr/bin/env bash
 # Links the programs of these tools into one folder, and prints that folder. Needs no root.
-#   tools.sh [kubernetes] [kubectl] [helm] [docker-compose] [cosign] [mdbook] [actionlint]
+#   tools.sh [kubernetes] [kubectl] [helm] [docker-compose] [cosign] [mdbook] [actionlint] [biome]
 # A program comes from PATH if it has the major version below, and at least the minor version.
 # Otherwise micromamba downloads that version from conda-forge.
 # With KUBE_VERSION, such as 1.30, the servers of Kubernetes must have exactly that minor version.
+# Biome must have exactly the version below, because each release finds other things.
 set -euo pipefail
 . "$(dirname "$0")/../kube/lib.sh"
 mkdir -p "$KUBE_BIN"
@@ -24,7 +25,9 @@ is_suitable() {
     local major minor wanted_major wanted_minor
     IFS=. read -r wanted_major wanted_minor _ <<<"$2"
     read -r major minor <<<"$(version_of "$1")"
-    if [ "$2" = "${KUBE_VERSION-}" ]; then
+    if [ "${1##*/}" = biome ]; then
+        [ "$("$1" --version 2>/dev/null)" = "Version: $2" ]
+    elif [ "$2" = "${KUBE_VERSION-}" ]; then
         [ "$major.$minor" = "$wanted_major.$wanted_minor" ]
     else
         [ "$major" = "$wanted_major" ] && [ "$minor" -ge "$wanted_minor" ]
@@ -44,7 +47,7 @@ provide() {
         if ! is_suitable "$program" "$version"; then
             if ! command -v micromamba >/dev/null; then
                 wanted="${version%.*}, or a later ${version%%.*}.x"
-                [ "$version" != "${KUBE_VERSION-}" ] || wanted=$version
+                [[ $name != biome && $version != "${KUBE_VERSION-}" ]] || wanted=$version
                 missing+="  $name $wanted${program:+ ($program is another version)}"$'\n'
                 continue
             fi
@@ -73,8 +76,9 @@ for tool; do
     cosign) provide cosign 3.0.4 cosign ;;
     mdbook) provide mdbook 0.5.2 mdbook ;;
     actionlint) provide actionlint 1.7.12 actionlint ;;
+    biome) provide biome 2.4.10 biome ;;
     *)
-        echo "invalid tool $tool: expected kubernetes, kubectl, helm, docker-compose, cosign, mdbook or actionlint"
+        echo "invalid tool $tool: expected kubernetes, kubectl, helm, docker-compose, cosign, mdbook, actionlint or biome"
         exit 1
         ;;
     esac
