@@ -21,8 +21,10 @@ pub mod files;
 mod identity;
 pub mod journal;
 mod lock;
+mod migrations;
 mod open;
 mod table;
+mod version;
 
 #[cfg(test)]
 mod tests;

@@ -29,7 +29,7 @@ impl Upload {
         Ok((Self(path), file))
     }
 
-    /// Verifies the whole file.
+    /// Verifies the whole file, and migrates it if an earlier release wrote it.
     ///
     /// # Errors
     /// If the file is incomplete or corrupt, is not one of our databases, or has a data version
@@ -68,11 +68,18 @@ impl Backup {
     }
 }
 
-/// The file of a new backup. It is kept in memory, so that a full disk does not prevent a backup.
+/// A database file in memory, so that a full disk does not prevent a backup.
 #[derive(Clone, Debug, Default)]
 pub(super) struct MemoryFile(Arc<InMemoryBackend>);
 
 impl MemoryFile {
+    pub(super) fn from_bytes(bytes: &[u8]) -> io::Result<Self> {
+        let file = Self::default();
+        file.set_len(bytes.len() as u64)?;
+        file.write(0, bytes)?;
+        Ok(file)
+    }
+
     pub(super) fn to_vec(&self) -> io::Result<Vec<u8>> {
         let mut bytes = vec![0; self.len()? as usize];
         self.read(0, &mut bytes)?;

@@ -8,26 +8,21 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use redb::{
-    Database as Redb, Durability, ReadableDatabase as _, ReadableTable as _,
-    ReadableTableMetadata as _, TableDefinition, TableError, TableHandle as _,
+    Database as Redb, Durability, ReadableDatabase, ReadableTable as _, ReadableTableMetadata as _,
+    TableDefinition, TableError, TableHandle as _,
 };
 
 use super::backup::MemoryFile;
 use super::error::{DatabaseError, StoreError};
-use super::file_permissions;
 use super::table::{Change, Row};
+use super::{file_permissions, migrations, version};
 use crate::system::logging::QUIET_THREAD;
 use crate::system::panics;
 
 /// Every table has bytes as keys and values.
 type Bytes<'a> = TableDefinition<'a, &'static [u8], &'static [u8]>;
 
-/// The version of the data directory, stored under [`SCHEMA_KEY`] in [`META`]. It changes only if
-/// the previous release would misread the database or the journal: see `docs/formats.md`.
-pub(super) const SCHEMA: u64 = 4;
-
-const META: &str = "meta";
-const SCHEMA_KEY: &[u8] = b"schema";
+pub(super) const META: &str = "meta";
 /// The journal's position at the last clean shutdown.
 const JOURNAL_KEY: &[u8] = b"journal";
 /// Marks a backup, until a member has adopted it.
@@ -47,7 +42,8 @@ pub(super) struct Database {
 }
 
 impl Database {
-    /// Opens or creates the file.
+    /// Opens or creates the file, and migrates it. A file whose data version this release can't
+    /// read is left untouched.
     pub(super) fn open(path: &Path) -> Result<Self, DatabaseError> {
         let existed = path.exists();
         if existed {
@@ -57,12 +53,15 @@ impl Database {
                 std::fs::set_permissions(path, Permissions::from_mode(file_permissions::FILE_MODE));
         }
         let redb = if existed { open_checked(path)? } else { create(path)? };
-        match read_row(&redb, META, SCHEMA_KEY)?.as_deref().map(number) {
-            Some(SCHEMA) => Ok(Self { path: path.to_owned(), open: Some(Arc::new(redb)).into() }),
-            Some(version @ ..SCHEMA) => Err(DatabaseError::TooOld { version }),
-            Some(version) => Err(DatabaseError::TooNew { version }),
-            None => Err(DatabaseError::Foreign),
-        }
+        let version = version::read(&redb)?.ok_or(DatabaseError::Foreign)?;
+        let database = Self { path: path.to_owned(), open: Some(Arc::new(redb)).into() };
+        migrations::migrate(&database, version)?;
+        Ok(database)
+    }
+
+    /// Makes `changes` and sets the data version, in one commit.
+    pub(super) fn write_version(&self, version: u64, changes: &[Change]) -> Result<(), StoreError> {
+        self.write(&[changes, &[version::put(version)]].concat())
     }
 
     /// Makes all `changes` durable, or none.
@@ -180,7 +179,11 @@ impl Database {
     }
 }
 
-fn read_row(redb: &Redb, table: &str, key: &[u8]) -> Result<Option<Vec<u8>>, redb::Error> {
+pub(super) fn read_row(
+    redb: &impl ReadableDatabase,
+    table: &str,
+    key: &[u8],
+) -> Result<Option<Vec<u8>>, redb::Error> {
     let read = redb.begin_read()?;
     let table = match read.open_table(Bytes::new(table)) {
         Err(TableError::TableDoesNotExist(_)) => return Ok(None),
@@ -210,7 +213,7 @@ fn put_meta(key: &[u8], value: u64) -> Change {
     Change::Put { table: META, key: key.to_vec(), value: value.to_le_bytes().to_vec() }
 }
 
-fn number(bytes: &[u8]) -> u64 {
+pub(super) fn number(bytes: &[u8]) -> u64 {
     bytes.try_into().map_or(0, u64::from_le_bytes)
 }
 
@@ -227,7 +230,7 @@ fn create(path: &Path) -> Result<Redb, redb::Error> {
         .mode(file_permissions::FILE_MODE)
         .open(&temporary)?;
     let redb = Redb::builder().set_cache_size(CACHE_BYTES).create(&temporary)?;
-    write_once(&redb, &[put_meta(SCHEMA_KEY, SCHEMA)])?;
+    write_once(&redb, &[version::put(migrations::CURRENT)])?;
     redb.close()?;
 
     std::fs::rename(&temporary, path)?;
@@ -247,6 +250,10 @@ fn open_checked(path: &Path) -> Result<Redb, DatabaseError> {
         }
         if is_bolt(&owned) {
             return Err(DatabaseError::Bolt);
+        }
+        // If the version can't be read, the check of the whole file tells why.
+        if let Ok(Some(version)) = version::peek(&owned) {
+            migrations::check_version(version)?;
         }
         let redb = open_file(&owned, true)?;
         read_through(&redb)?;

@@ -4,8 +4,8 @@ use std::fmt;
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
-use super::database::SCHEMA;
 use super::journal::OpenJournalError;
+use super::migrations::{CURRENT, OLDEST};
 
 /// The remedy for a file whose content cannot be used.
 pub(super) const REBUILD: &str = "Rebuild the member from a backup (see docs/backups.md)";
@@ -29,10 +29,18 @@ pub enum OpenError {
     Database { path: PathBuf, source: DatabaseError },
     #[error(
         "the database {} was written by a newer release: its data version is {version}, but this \
-         release supports version {SCHEMA}. The data has not been modified. Run the newer release \
+         release supports version {CURRENT}. The data has not been modified. Run the newer release \
          again, or restore a backup taken before the upgrade", path.display()
     )]
     TooNew { path: PathBuf, version: u64 },
+    #[error(
+        "the database {} is too old: its data version is {version}, but this release reads \
+         version {OLDEST} and later. The data has not been modified. To keep your tasks, templates \
+         and handlers, run the kapacitord that wrote it, start this one with an empty data_dir on \
+         other ports, and run `kapacitor import -switch-over URL` with the old server's URL (see \
+         docs/operate.md)", path.display()
+    )]
+    TooOld { path: PathBuf, version: u64 },
     #[error(transparent)]
     Store(#[from] StoreError),
     #[error(transparent)]
@@ -52,6 +60,7 @@ impl OpenError {
         let path = path.to_owned();
         match error {
             DatabaseError::TooNew { version } => Self::TooNew { path, version },
+            DatabaseError::TooOld { version } => Self::TooOld { path, version },
             DatabaseError::Io(source) if remedy(&source, &path).is_some() => {
                 Self::File(FileError { action: "open the database", path, source })
             }
@@ -75,10 +84,15 @@ pub enum DatabaseError {
     Bolt,
     #[error("it is not a kapacitord database")]
     Foreign,
-    #[error("its data version is {version}, but this release supports version {SCHEMA}")]
+    #[error(
+        "its data version is {version}, but this release reads version {OLDEST} and later: restore \
+         it with the kapacitord that wrote it, and copy the definitions with `kapacitor import`"
+    )]
     TooOld { version: u64 },
     #[error("it was written by a newer release")]
     TooNew { version: u64 },
+    #[error("failed to migrate it from data version {version}: {source}")]
+    Unconvertible { version: u64, source: Box<StoreError> },
 }
 
 impl From<redb::Error> for DatabaseError {
