@@ -65,28 +65,28 @@ pub struct Seen {
     /// Some points come only by polling. A member that goes on with this state must poll, too,
     /// even if other points are pushed to it.
     pub needs_polling: bool,
-    times: FxHashMap<SeriesKey, RecentTimes>,
+    pub(crate) times: FxHashMap<SeriesKey, RecentTimes>,
     /// For series in `times`: the newest point that was too far in the future to be recorded.
-    ahead: FxHashMap<SeriesKey, Time>,
+    pub(crate) ahead: FxHashMap<SeriesKey, Time>,
     /// `times` may lack points from before this time that the task has had.
-    exact_since: Option<Time>,
+    pub(crate) exact_since: Option<Time>,
     /// `[task] lateness`.
-    lateness: Duration,
+    pub(crate) lateness: Duration,
     /// The size of `times` after old series were last dropped.
-    kept: usize,
-    read: Option<Box<ReadPoints>>,
+    pub(crate) kept: usize,
+    pub(crate) read: Option<Box<ReadPoints>>,
     /// The series whose last point arrived before its time, or long after it.
-    skews: FxHashMap<SeriesKey, Skew>,
+    pub(crate) skews: FxHashMap<SeriesKey, Skew>,
     /// Memory is short, so new series are not recorded.
-    is_full: bool,
+    pub(crate) is_full: bool,
 }
 
-codec!(Seen {
+codec!(#[versioned] Seen {
     is_fed_directly, needs_polling, times, ahead, exact_since, kept, read, skews; ..Self::default()
 });
 
 #[derive(Clone, Copy)]
-struct Skew {
+pub(crate) struct Skew {
     /// The time of the last point minus that of its arrival.
     by: Duration,
     /// When the first of the skewed points arrived.
@@ -99,20 +99,20 @@ codec!(Skew { by, since, is_steady });
 
 /// The points that were read from InfluxDB, and may still arrive live.
 #[derive(Clone, Default)]
-struct ReadPoints {
-    spans: FxHashMap<SeriesKey, ReadSpan>,
+pub(crate) struct ReadPoints {
+    pub(crate) spans: FxHashMap<SeriesKey, ReadSpan>,
     /// The newest point that was polled while nothing was pushed. Such points need no spans,
     /// because the task has had no others.
-    polled_until: Option<Time>,
+    pub(crate) polled_until: Option<Time>,
     /// When the last read ended.
-    ended: Option<Time>,
+    pub(crate) ended: Option<Time>,
 }
 
 codec!(ReadPoints { spans, polled_until, ended });
 
 /// The times of the points of one series that were read.
 #[derive(Clone, Copy)]
-struct ReadSpan {
+pub(crate) struct ReadSpan {
     first: Time,
     last: Time,
 }

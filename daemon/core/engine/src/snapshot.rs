@@ -4,34 +4,39 @@
 //! [`crate::group::Groups`] copies on write. Any thread can then encode it while the task goes on.
 //!
 //! ```text
-//! snapshot = FORMAT, times, the series seen, the latest outage, the parts of points,
-//!            the nodes without history, (node name, its fields)…, checksum of all this
+//! snapshot = FORMAT, times, number of nodes, state of the input, (node name, its fields)…,
+//!            versions of its parts, checksum of all this
 //! ```
 
 pub(crate) mod codec;
+mod migrations;
 mod values;
+mod versions;
 
 use std::collections::BTreeMap;
 
 use model::{Duration, Group, Str, Time};
 use xxhash_rust::xxh3::{Xxh3Default, xxh3_64};
 
-use self::codec::{Codec, Decoder, Encoder};
+use self::codec::{Codec, Decoder, Encoder, codec};
+use self::versions::Versions;
 use crate::Outage;
 use crate::last_seen::Seen;
 use crate::memory_budget::Sharing;
 use crate::split_points::Parts;
 
-/// The first byte of a snapshot. Increase it whenever a node saves other fields.
-const FORMAT: u8 = 20;
+/// The first byte of a snapshot. It stands for the outline above: see [`versions`] for the parts.
+const FORMAT: u8 = 21;
 
 /// The reason why a snapshot cannot be restored.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum SnapshotError {
     #[error("the snapshot is corrupt")]
     Damaged,
-    #[error("the snapshot has format {0}, but this release supports {FORMAT}")]
+    #[error("the snapshot has format {0}, which this release can't read")]
     Format(u8),
+    #[error("the snapshot is from a newer release: its part {part:?} has version {version}")]
+    NewerPart { part: String, version: usize },
     #[error("the snapshot belongs to a task with different nodes")]
     OtherNodes,
 }
@@ -64,18 +69,33 @@ pub struct SnapshotTimes {
     pub enabled: Time,
 }
 
-/// Copies of the fields that a node saves.
-pub(crate) type SavedFields = Vec<Box<dyn Codec>>;
+codec!(
+    #[versioned]
+    SnapshotTimes { gap, taken, saved, enabled }
+);
 
-/// The state of a task at one moment.
-pub struct Snapshot {
-    pub(crate) times: SnapshotTimes,
+/// What a task knows about its input, apart from the state of its nodes.
+pub(crate) struct InputState {
     pub(crate) seen: Seen,
     pub(crate) outage: Option<Box<Outage>>,
     pub(crate) parts: Parts,
     pub(crate) input_since: BTreeMap<usize, Time>,
     /// The ids of the nodes that have yet to read their history.
     pub(crate) empty_nodes: Vec<usize>,
+}
+
+codec!(
+    #[versioned]
+    InputState { seen, outage, parts, input_since, empty_nodes }
+);
+
+/// Copies of the fields that a node saves.
+pub(crate) type SavedFields = Vec<Box<dyn Codec>>;
+
+/// The state of a task at one moment.
+pub struct Snapshot {
+    pub(crate) times: SnapshotTimes,
+    pub(crate) input: InputState,
     pub(crate) nodes: Vec<(Str, SavedFields)>,
     pub(crate) _sharing: Sharing,
 }
@@ -96,23 +116,16 @@ impl Snapshot {
         };
         let mut to = Encoder::new(&mut write_part);
         to.plain(&FORMAT);
-        to.plain(&self.times.gap);
-        to.plain(&self.times.taken);
-        to.plain(&self.times.saved);
-        to.plain(&self.times.enabled);
+        self.times.encode(&mut to);
         to.plain(&self.nodes.len());
-        self.seen.encode(&mut to);
-        self.outage.encode(&mut to);
-        self.parts.encode(&mut to);
-        self.input_since.encode(&mut to);
-        self.empty_nodes.encode(&mut to);
+        self.input.encode(&mut to);
         for (name, fields) in self.nodes {
             name.encode(&mut to);
             for field in fields {
                 field.encode(&mut to);
             }
         }
-        to.flush();
+        to.finish();
         write(&checksum.digest().to_le_bytes());
     }
 }
@@ -126,8 +139,8 @@ impl SnapshotTimes {
     /// Reads the times of an encoded snapshot.
     ///
     /// # Errors
-    /// [`SnapshotError::Damaged`] if the checksum is wrong, and [`SnapshotError::Format`] if the
-    /// snapshot has another format.
+    /// [`SnapshotError::Damaged`] if the checksum is wrong. [`SnapshotError::Format`] or
+    /// [`SnapshotError::NewerPart`] if this release can't read the snapshot.
     pub fn from_snapshot(bytes: &[u8]) -> Result<Self, SnapshotError> {
         open(bytes).map(|(times, _)| times)
     }
@@ -136,19 +149,19 @@ impl SnapshotTimes {
 /// Checks a snapshot. Returns its times, and a decoder that is positioned at the number of nodes.
 pub(crate) fn open(bytes: &[u8]) -> Result<(SnapshotTimes, Decoder<'_>), SnapshotError> {
     let (body, checksum) = bytes.split_last_chunk().ok_or(SnapshotError::Damaged)?;
-    let mut from = match body {
-        _ if xxh3_64(body) != u64::from_le_bytes(*checksum) => return Err(SnapshotError::Damaged),
-        [FORMAT, rest @ ..] => Decoder::new(rest),
-        [other, ..] => return Err(SnapshotError::Format(*other)),
-        [] => return Err(SnapshotError::Damaged),
+    if xxh3_64(body) != u64::from_le_bytes(*checksum) {
+        return Err(SnapshotError::Damaged);
+    }
+
+    let (&format, rest) = body.split_first().ok_or(SnapshotError::Damaged)?;
+    let (content, versions) = match format {
+        FORMAT => Versions::split_off(rest)?,
+        _ => (rest, migrations::implied_versions(format).ok_or(SnapshotError::Format(format))?),
     };
-    let times = SnapshotTimes {
-        gap: from.read()?,
-        taken: from.read()?,
-        saved: from.read()?,
-        enabled: from.read()?,
-    };
-    Ok((times, from))
+    versions.check()?;
+
+    let mut from = Decoder::new(content, versions);
+    Ok((from.read()?, from))
 }
 
 /// The circumstances in which nodes continue from a snapshot.

@@ -26,7 +26,7 @@ use crate::effect::{Answer, NodeRequest};
 use crate::graph::Out;
 use crate::message::GroupedPoint;
 use crate::size::{Allowance, Measurement};
-use crate::snapshot::codec::{Codec as _, Decoded, Decoder};
+use crate::snapshot::codec::{Codec as _, Decoded, Decoder, codec};
 use crate::snapshot::{Resumption, SavedFields, SnapshotOrigin};
 use crate::task::{GroupState, LastData, Settings, StateVisitor};
 
@@ -165,6 +165,18 @@ impl NodeDefinition for QueryDefinition {
         (self.every.0 > 0 && self.cron.is_empty() && !self.align).then_some(self.every)
     }
 }
+
+/// What a snapshot keeps of [`Next`].
+pub(crate) struct NextQuery {
+    pub(crate) tick: Option<Time>,
+    /// See [`QueryNode::is_held_back`].
+    pub(crate) is_held_back: bool,
+}
+
+codec!(
+    #[versioned]
+    NextQuery { tick, is_held_back }
+);
 
 /// The event that the node waits for.
 #[derive(Clone, Copy)]
@@ -339,15 +351,13 @@ impl RunningNode for QueryNode {
     }
 
     fn save(&self) -> SavedFields {
-        vec![
-            Box::new(self.next.tick()),
-            Box::new(self.is_held_back()),
-            Box::new(self.statement.filled.clone()),
-        ]
+        let next = NextQuery { tick: self.next.tick(), is_held_back: self.is_held_back() };
+        vec![Box::new(next), Box::new(self.statement.filled.clone())]
     }
 
     fn restore(&mut self, from: &mut Decoder<'_>) -> Decoded<()> {
-        self.next = match (from.read()?, from.read()?) {
+        let NextQuery { tick, is_held_back } = from.read()?;
+        self.next = match (tick, is_held_back) {
             (Some(tick), true) => Next::Influxdb { tick, check_at: tick },
             (Some(tick), false) => Next::At(tick),
             (None, _) => self.next,

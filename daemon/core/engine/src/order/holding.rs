@@ -35,7 +35,7 @@ plain_codec!(Lane);
 #[derive(Clone)]
 pub(crate) struct Held {
     pub(super) message: Message,
-    pub(super) stamp: Stamp,
+    pub(crate) stamp: Stamp,
     pub(super) marks: Marks,
 }
 

@@ -63,16 +63,19 @@ codec!(Disorder { out_of_order, runs, horizon, lag });
 #[derive(Clone)]
 pub(crate) struct Lag {
     /// The wall-clock time and the event time of its first point.
-    arrived: Time,
-    time: Time,
+    pub(crate) arrived: Time,
+    pub(crate) time: Time,
     /// The newest event time of its points.
-    newest: Time,
+    pub(crate) newest: Time,
     /// The sum of the steps by which `newest` has advanced, not counting holes.
-    covered: Duration,
-    kept: Vec<Held>,
+    pub(crate) covered: Duration,
+    pub(crate) kept: Vec<Held>,
 }
 
-codec!(Lag { arrived, time, newest, covered, kept });
+codec!(
+    #[versioned]
+    Lag { arrived, time, newest, covered, kept }
+);
 
 impl Lag {
     /// Adds an old point to the lag, or begins another lag. Removes and returns the lag once it has

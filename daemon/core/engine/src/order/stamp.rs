@@ -12,7 +12,7 @@ const KEPT_CAPACITY: usize = 64;
 #[derive(Clone, Copy)]
 pub(crate) struct Stamp {
     pub(super) series: SeriesKey,
-    pub(super) time: Time,
+    pub(crate) time: Time,
     /// Equal for a point and its repeats. Only points that were written have one.
     pub(super) fingerprint: u64,
 }

@@ -16,6 +16,7 @@ use smallvec::SmallVec;
 
 use super::SnapshotError;
 use super::values::Addresses;
+use super::versions::{Reader, Versioned, Versions};
 use crate::size::{self, Measurement};
 
 /// The encoder passes its output on when it has this many bytes.
@@ -45,6 +46,7 @@ pub(crate) trait Codec: Send + Sync + 'static {
 pub(crate) struct Encoder<'a> {
     bytes: Vec<u8>,
     write: &'a mut dyn FnMut(&[u8]),
+    versions: Versions,
     /// The shared values so far, numbered from 1.
     pub(super) strings: FxHashMap<Str, usize>,
     pub(super) tags: FxHashMap<Tags, usize>,
@@ -65,6 +67,7 @@ impl<'w> Encoder<'w> {
         Self {
             bytes: Vec::new(),
             write,
+            versions: Versions::default(),
             strings: FxHashMap::default(),
             tags: FxHashMap::default(),
             groups: FxHashMap::default(),
@@ -77,7 +80,18 @@ impl<'w> Encoder<'w> {
         }
     }
 
-    pub(super) fn flush(&mut self) {
+    /// Writes the versions of the parts, which end the content.
+    pub(super) fn finish(mut self) {
+        self.bytes.extend(self.versions.to_bytes());
+        self.flush();
+    }
+
+    /// Records that the snapshot has the current version of `T`.
+    pub(crate) fn add_version<T: Versioned>(&mut self) {
+        self.versions.add::<T>();
+    }
+
+    fn flush(&mut self) {
         (self.write)(&self.bytes);
         self.bytes.clear();
     }
@@ -110,6 +124,7 @@ impl<'w> Encoder<'w> {
 
 pub(crate) struct Decoder<'a> {
     rest: &'a [u8],
+    versions: Versions,
     pub(super) strings: Vec<Str>,
     pub(super) tags: Vec<Tags>,
     pub(crate) groups: Vec<Group>,
@@ -120,9 +135,10 @@ pub(crate) struct Decoder<'a> {
 }
 
 impl<'a> Decoder<'a> {
-    pub(super) fn new(rest: &'a [u8]) -> Self {
+    pub(super) fn new(rest: &'a [u8], versions: Versions) -> Self {
         Self {
             rest,
+            versions,
             strings: Vec::new(),
             tags: Vec::new(),
             groups: Vec::new(),
@@ -131,6 +147,11 @@ impl<'a> Decoder<'a> {
             points: Vec::new(),
             batches: Vec::new(),
         }
+    }
+
+    /// Returns `None` if the snapshot has the current version of `T`.
+    pub(crate) fn earlier_reader<T: Versioned>(&self) -> Option<Reader<T>> {
+        self.versions.earlier_reader()
     }
 
     pub(crate) fn read<T: Codec>(&mut self) -> Decoded<T> {
@@ -158,23 +179,34 @@ impl<'a> Decoder<'a> {
 }
 
 /// Implements [`Codec`] for a struct. The compiler checks that all fields are listed.
-/// Fields that are not saved come from the value after `; ..`.
+/// Fields that are not saved come from the value after `; ..`. A struct whose fields have changed
+/// since a release is marked `#[versioned]`: see [`Versioned`].
 macro_rules! codec {
+    (#[versioned] $name:ident { $($field:ident),+ $(; ..$rest:expr)? }) => {
+        $crate::snapshot::codec::codec!(@impl [] [$name] $name { $($field),+ $(; ..$rest)? });
+    };
     ($name:ident { $($field:ident),+ $(; ..$rest:expr)? }) => {
-        $crate::snapshot::codec::codec!(@impl [] $name { $($field),+ $(; ..$rest)? });
+        $crate::snapshot::codec::codec!(@impl [] [] $name { $($field),+ $(; ..$rest)? });
     };
     ($name:ident<$part:ident> { $($field:ident),+ }) => {
-        $crate::snapshot::codec::codec!(@impl [$part] $name<$part> { $($field),+ });
+        $crate::snapshot::codec::codec!(@impl [$part] [] $name<$part> { $($field),+ });
     };
-    (@impl [$($part:ident)?] $name:ty { $($field:ident),+ $(; ..$rest:expr)? }) => {
+    (
+        @impl [$($part:ident)?] [$($versioned:ident)?]
+        $name:ty { $($field:ident),+ $(; ..$rest:expr)? }
+    ) => {
         impl$(<$part: $crate::snapshot::codec::Codec>)? $crate::snapshot::codec::Codec for $name {
             fn encode(&self, to: &mut $crate::snapshot::codec::Encoder<'_>) {
+                $(to.add_version::<$versioned>();)?
                 $($crate::snapshot::codec::Codec::encode(&self.$field, to);)+
             }
 
             fn decode(
                 from: &mut $crate::snapshot::codec::Decoder<'_>,
             ) -> $crate::snapshot::codec::Decoded<Self> {
+                $(if let Some(read_earlier) = from.earlier_reader::<$versioned>() {
+                    return read_earlier(from);
+                })?
                 Ok(Self { $($field: from.read()?,)+ $(..$rest)? })
             }
 

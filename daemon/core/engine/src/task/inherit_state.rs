@@ -8,7 +8,7 @@ use super::Task;
 use crate::graph::{Sending, Slot};
 use crate::node::alert::Alert;
 use crate::plan::Lookback;
-use crate::snapshot::{Resumption, Snapshot, SnapshotOrigin, SnapshotTimes};
+use crate::snapshot::{InputState, Resumption, Snapshot, SnapshotOrigin, SnapshotTimes};
 use crate::split_points::SplitPoints;
 use crate::{World, snapshot};
 
@@ -26,18 +26,14 @@ impl Task {
         // Nodes can exchange their state only in its encoded form.
         let nodes = pairs().map(|(_, id)| ("".into(), old.graph.slots[id].save())).collect();
         let times = SnapshotTimes::at(now);
-        let parts = old.graph.context.split.parts();
-        let bytes = Snapshot {
-            times,
+        let input = InputState {
             seen: old.seen.clone(),
             outage: old.graph.context.outage.clone(),
-            parts,
+            parts: old.graph.context.split.parts(),
             input_since: BTreeMap::new(),
             empty_nodes: Vec::new(),
-            nodes,
-            _sharing: old.account.sharing(),
-        }
-        .encode();
+        };
+        let bytes = Snapshot { times, input, nodes, _sharing: old.account.sharing() }.encode();
 
         let needs = self.plan.lookbacks();
         let needed = old.plan.lookbacks();
@@ -45,11 +41,11 @@ impl Task {
         let mut read = || -> Result<_, snapshot::SnapshotError> {
             let (_, mut from) = snapshot::open(&bytes)?;
             from.read::<usize>()?;
-            self.seen.restore(from.read()?);
-            self.graph.context.outage = from.read()?;
-            self.graph.context.split = SplitPoints::new(from.read()?, &self.plan);
-            self.input_since = from.read()?;
-            from.read::<Vec<usize>>()?;
+            let InputState { seen, outage, parts, input_since, .. } = from.read()?;
+            self.seen.restore(seen);
+            self.graph.context.outage = outage;
+            self.graph.context.split = SplitPoints::new(parts, &self.plan);
+            self.input_since = input_since;
             for (id, old_id) in pairs() {
                 self.input_since.extend(old.input_since.get(&old_id).map(|since| (id, *since)));
                 from.read::<model::Str>()?;

@@ -3,7 +3,9 @@
 use model::{Str, Time};
 
 use super::{ClockStep, Task};
-use crate::snapshot::{self, Resumption, Snapshot, SnapshotError, SnapshotOrigin, SnapshotTimes};
+use crate::snapshot::{
+    self, InputState, Resumption, Snapshot, SnapshotError, SnapshotOrigin, SnapshotTimes,
+};
 use crate::split_points::SplitPoints;
 
 impl Task {
@@ -11,20 +13,16 @@ impl Task {
     /// request, are left out.
     pub fn snapshot(&self, times: SnapshotTimes) -> Snapshot {
         let nodes = self.graph.slots.iter().map(|slot| (slot.info.name.clone(), slot.save()));
-        let parts = self.graph.context.split.parts();
-        let input_since = self.input_since.clone();
         let empty = self.graph.slots.iter().enumerate().filter(|(_, slot)| slot.info.is_empty);
         let lacks_past_points = self.lookback().0 > 0;
-        Snapshot {
-            times,
+        let input = InputState {
             seen: self.seen.clone(),
             outage: self.graph.context.outage.clone(),
-            parts,
-            input_since,
+            parts: self.graph.context.split.parts(),
+            input_since: self.input_since.clone(),
             empty_nodes: empty.filter(|_| lacks_past_points).map(|(id, _)| id).collect(),
-            nodes: nodes.collect(),
-            _sharing: self.account.sharing(),
-        }
+        };
+        Snapshot { times, input, nodes: nodes.collect(), _sharing: self.account.sharing() }
     }
 
     /// Continues a task that has just started from an encoded snapshot of the same script.
@@ -42,11 +40,11 @@ impl Task {
         if from.read::<usize>()? != self.graph.slots.len() {
             return Err(SnapshotError::OtherNodes);
         }
-        self.seen.restore(from.read()?);
-        self.graph.context.outage = from.read()?;
-        self.graph.context.split = SplitPoints::new(from.read()?, &self.plan);
-        self.input_since = from.read()?;
-        let empty_nodes: Vec<usize> = from.read()?;
+        let InputState { seen, outage, parts, input_since, empty_nodes } = from.read()?;
+        self.seen.restore(seen);
+        self.graph.context.outage = outage;
+        self.graph.context.split = SplitPoints::new(parts, &self.plan);
+        self.input_since = input_since;
         for (id, slot) in self.graph.slots.iter_mut().enumerate() {
             if from.read::<Str>()? != slot.info.name {
                 return Err(SnapshotError::OtherNodes);

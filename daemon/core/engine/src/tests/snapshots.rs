@@ -213,11 +213,11 @@ fn snapshot_of_all_nodes() -> (Bench, Vec<u8>) {
 }
 
 #[test]
-fn the_format_changes_only_with_its_number() {
+fn the_encoding_changes_only_with_a_migration() {
     let (mut bench, snapshot) = snapshot_of_all_nodes();
     let digest = (snapshot[0], xxhash_rust::xxh3::xxh3_64(&snapshot));
-    // If this fails, increase `FORMAT`, so that an upgrade ignores the old snapshots.
-    expect_test::expect!["(14, 2565d16af3b7b37a)"].assert_eq(&format!("{digest:x?}"));
+    // If a saved type has changed, give it a new version in `snapshot/migrations.rs`.
+    expect_test::expect!["(15, f8b5bf48b2a1c3)"].assert_eq(&format!("{digest:x?}"));
     bench.restore(&snapshot, SnapshotOrigin::Peer);
     assert_eq!(bench.snapshot(), snapshot);
 }
@@ -231,10 +231,15 @@ fn a_snapshot_that_does_not_fit_is_refused() {
     };
     let with_checksum =
         |body: &[u8]| [body, &xxhash_rust::xxh3::xxh3_64(body).to_le_bytes()].concat();
-    for length in (0..snapshot.len() - 8).step_by(7) {
-        let truncated = &snapshot[..length];
+    let body = &snapshot[..snapshot.len() - 8];
+    let list_length = u16::from_le_bytes(*body.last_chunk().expect("has versions"));
+    let (content, versions) = body.split_at(body.len() - 2 - usize::from(list_length));
+    for length in (1..content.len()).step_by(7) {
+        let truncated = &content[..length];
         assert_eq!(restore(&bench, truncated), Some(SnapshotError::Damaged));
-        assert_eq!(restore(&bench, &with_checksum(truncated)), Some(SnapshotError::Damaged));
+        assert!(restore(&bench, &with_checksum(truncated)).is_some());
+        let with_versions = with_checksum(&[truncated, versions].concat());
+        assert_eq!(restore(&bench, &with_versions), Some(SnapshotError::Damaged));
     }
     assert_eq!(restore(&bench, &with_checksum(&[200])), Some(SnapshotError::Format(200)));
     assert_eq!(restore(&start("stream|from()|log()"), &snapshot), Some(SnapshotError::OtherNodes));

@@ -1,0 +1,46 @@
+//! Reads the snapshots of earlier releases. Each file converts what one release saved differently
+//! from the next, and the rest of the engine knows only the current types.
+//!
+//! To change a saved type, mark it `#[versioned]` in `codec!`, and add a reader for its released
+//! encoding to the list below. See `docs/formats.md`.
+
+mod format_16;
+mod format_20;
+#[cfg(test)]
+mod tests;
+
+use super::versions::{Reader, Versioned, Versions};
+use super::{InputState, SnapshotTimes};
+use crate::last_seen::Seen;
+use crate::node::query::NextQuery;
+use crate::order::Lag;
+
+/// Implements [`Versioned`] for each type, and lists their versions in `CURRENT`.
+macro_rules! versioned {
+    ($($part:ty: $name:literal, $earlier:expr;)+) => {
+        $(impl Versioned for $part {
+            const NAME: &'static str = $name;
+            const EARLIER: &'static [Reader<Self>] = &$earlier;
+        })+
+
+        /// The versions that this release writes.
+        pub(super) const CURRENT: &[(&str, usize)] = &[$(($name, <$part>::VERSION)),+];
+    };
+}
+
+versioned! {
+    SnapshotTimes: "times", [format_16::read_times];
+    InputState: "input", [format_16::read_input];
+    Seen: "seen", [format_16::read_seen];
+    Lag: "lag", [format_16::read_lag];
+    NextQuery: "next-query", [format_16::read_next_query];
+}
+
+/// The versions in a released format whose snapshots don't list them.
+pub(super) fn implied_versions(format: u8) -> Option<Versions> {
+    match format {
+        format_16::FORMAT => Some(Versions::default()),
+        format_20::FORMAT => Some(Versions::from_list(format_20::VERSIONS)),
+        _ => None,
+    }
+}
