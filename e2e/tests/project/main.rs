@@ -1,5 +1,5 @@
-//! What users and the architecture rely on: layers, links, signing and generated files. These tests
-//! look only at files in Git, and start no server.
+//! What users and the architecture rely on: layers, links, signing, stored formats and generated
+//! files. These tests look only at files in Git, and start no server.
 
 mod docs;
 mod example_rules;
@@ -7,4 +7,5 @@ mod files;
 mod layers;
 mod metrics;
 mod signing;
+mod stored_formats;
 mod tidy;
