@@ -12,12 +12,15 @@
 //! [`Store::rows`] as bytes.
 
 pub mod backup;
+mod commit_mark;
 pub mod crashes;
+pub mod damage;
 mod database;
 pub mod disk_health;
 mod error;
 mod file_permissions;
 pub mod files;
+mod held_file;
 mod identity;
 pub mod journal;
 mod lock;
@@ -31,6 +34,7 @@ mod tests;
 
 pub use error::{DatabaseError, FileError, OpenError, StoreError};
 pub use file_permissions::{FILE_MODE, create_dir};
+pub use held_file::MissingFile;
 pub use identity::{IdentityError, IdentityFiles};
 pub use journal::{Journal, JournalError, Position};
 pub use open::Store;

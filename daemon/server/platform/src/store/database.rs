@@ -4,9 +4,8 @@
 use std::fs::{OpenOptions, Permissions};
 use std::os::unix::fs::{OpenOptionsExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 
-use parking_lot::Mutex;
+use parking_lot::RwLock;
 use redb::{
     Database as Redb, Durability, ReadableDatabase, ReadableTable as _, ReadableTableMetadata as _,
     TableDefinition, TableError, TableHandle as _,
@@ -25,6 +24,8 @@ type Bytes<'a> = TableDefinition<'a, &'static [u8], &'static [u8]>;
 pub(super) const META: &str = "meta";
 /// The journal's position at the last clean shutdown.
 const JOURNAL_KEY: &[u8] = b"journal";
+/// The number of the latest [`Database::commit`].
+const COMMIT_KEY: &[u8] = b"commit";
 /// Marks a backup, until a member has adopted it.
 const BACKUP_KEY: &[u8] = b"backup";
 
@@ -38,7 +39,7 @@ const BOLT_MAGIC: [u8; 4] = 0xED0C_DAED_u32.to_le_bytes();
 pub(super) struct Database {
     path: PathBuf,
     /// `None` after an I/O error, until the file is reopened.
-    open: Mutex<Option<Arc<Redb>>>,
+    open: RwLock<Option<Redb>>,
 }
 
 impl Database {
@@ -54,7 +55,7 @@ impl Database {
         }
         let redb = if existed { open_checked(path)? } else { create(path)? };
         let version = version::read(&redb)?.ok_or(DatabaseError::Foreign)?;
-        let database = Self { path: path.to_owned(), open: Some(Arc::new(redb)).into() };
+        let database = Self { path: path.to_owned(), open: Some(redb).into() };
         migrations::migrate(&database, version)?;
         Ok(database)
     }
@@ -67,6 +68,18 @@ impl Database {
     /// Makes all `changes` durable, or none.
     pub(super) fn write(&self, changes: &[Change]) -> Result<(), StoreError> {
         self.with(|redb| write_once(redb, changes)).map_err(StoreError::Write)
+    }
+
+    /// Like [`Self::write`], and stores the `number` of this commit with it.
+    pub(super) fn commit(&self, changes: &[Change], number: u64) -> Result<(), StoreError> {
+        let number = put_meta(COMMIT_KEY, number);
+        let write = |redb: &Redb| write_once(redb, changes.iter().chain([&number]));
+        self.with(write).map_err(StoreError::Write)
+    }
+
+    /// The number of the latest [`Self::commit`], or 0 if there was none.
+    pub(super) fn last_commit(&self) -> Result<u64, StoreError> {
+        Ok(self.row(META, COMMIT_KEY)?.map_or(0, |v| number(&v)))
     }
 
     /// All rows of a table, ordered by key. A missing table is empty.
@@ -155,7 +168,7 @@ impl Database {
     /// Records a clean shutdown and closes the file.
     pub(super) fn close(&self, journal: u64) -> Result<(), StoreError> {
         self.write(&[put_meta(JOURNAL_KEY, journal)])?;
-        self.open.lock().take();
+        self.open.write().take();
         Ok(())
     }
 
@@ -166,14 +179,19 @@ impl Database {
     /// Runs `call` on the database. After an I/O error redb rejects everything, so the next call
     /// reopens the file.
     fn with<T>(&self, call: impl Fn(&Redb) -> Result<T, redb::Error>) -> Result<T, DatabaseError> {
-        let redb = match &mut *self.open.lock() {
-            Some(redb) => redb.clone(),
-            closed => closed.insert(Arc::new(open_checked(&self.path)?)).clone(),
+        let attempt = self.open.read().as_ref().map(&call);
+        let result = match attempt {
+            // The error was that of another call. No other call runs during this second attempt, so
+            // writes that keep failing can't make a read fail.
+            None | Some(Err(redb::Error::PreviousIo)) => {
+                let mut open = self.open.write();
+                *open = None;
+                call(open.insert(open_checked(&self.path)?))
+            }
+            Some(result) => result,
         };
-        let result = call(&redb);
-        drop(redb);
         if let Err(redb::Error::Io(_) | redb::Error::PreviousIo) = result {
-            self.open.lock().take();
+            self.open.write().take();
         }
         Ok(result?)
     }
@@ -192,7 +210,10 @@ pub(super) fn read_row(
     Ok(table.get(key)?.map(|value| value.value().to_vec()))
 }
 
-fn write_once(redb: &Redb, changes: &[Change]) -> Result<(), redb::Error> {
+fn write_once<'a>(
+    redb: &Redb,
+    changes: impl IntoIterator<Item = &'a Change>,
+) -> Result<(), redb::Error> {
     let mut write = redb.begin_write()?;
     write.set_durability(Durability::Immediate)?;
     for change in changes {

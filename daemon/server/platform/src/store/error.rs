@@ -4,11 +4,21 @@ use std::fmt;
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
+use super::held_file::MissingFile;
 use super::journal::OpenJournalError;
 use super::migrations::{CURRENT, OLDEST};
 
-/// The remedy for a file whose content cannot be used.
-pub(super) const REBUILD: &str = "Rebuild the member from a backup (see docs/backups.md)";
+/// The remedy for a database whose content cannot be used. The list of members is in that database,
+/// so the text covers both cases.
+const REPLACE_DATABASE: &str = "If other members are running, move the file aside and start this \
+    member again: it rejoins them and gets their data, which is newer than any backup. If this is \
+    the only member, rebuild it from a backup (see docs/backups.md), or move the file aside to \
+    start without tasks, templates and handlers";
+
+/// The remedy for a journal whose content cannot be used.
+pub(super) const DISCARD_JOURNAL: &str = "Move the journal directory aside, and start the member \
+    again. It keeps its definitions and identity, and gets the alert levels from the other \
+    members, if there are any. A backup doesn't contain the journal";
 
 /// An error that prevents a member from using its data directory.
 #[derive(Debug, thiserror::Error)]
@@ -22,10 +32,11 @@ pub enum OpenError {
     )]
     InUse { dir: PathBuf, pid: Option<u32> },
     #[error(
-        "failed to open the database {}: {source}. {REBUILD}, or move the file aside to start \
-         without tasks, templates and handlers (the member keeps its identity)",
+        "the database {} is in use by another process; each kapacitord needs its own",
         path.display()
     )]
+    DatabaseInUse { path: PathBuf },
+    #[error("failed to open the database {}: {source}. {REPLACE_DATABASE}", path.display())]
     Database { path: PathBuf, source: DatabaseError },
     #[error(
         "the database {} was written by a newer release: its data version is {version}, but this \
@@ -47,8 +58,7 @@ pub enum OpenError {
     Journal(#[from] OpenJournalError),
     #[error(
         "the journal in {} ends with record {found}, but the member had written up to record \
-         {expected}: its newest segment was lost or truncated. {REBUILD}, or move the journal \
-         aside to start without its events",
+         {expected}: its newest segment was lost or truncated. {DISCARD_JOURNAL}",
         dir.display()
     )]
     JournalCut { dir: PathBuf, found: u64, expected: u64 },
@@ -61,6 +71,7 @@ impl OpenError {
         match error {
             DatabaseError::TooNew { version } => Self::TooNew { path, version },
             DatabaseError::TooOld { version } => Self::TooOld { path, version },
+            DatabaseError::InUse => Self::DatabaseInUse { path },
             DatabaseError::Io(source) if remedy(&source, &path).is_some() => {
                 Self::File(FileError { action: "open the database", path, source })
             }
@@ -76,13 +87,17 @@ pub enum DatabaseError {
     Io(#[from] io::Error),
     #[error(transparent)]
     Redb(Box<redb::Error>),
+    #[error(transparent)]
+    Missing(MissingFile),
+    #[error("it is in use by another process")]
+    InUse,
     #[error("it is empty")]
     Empty,
     #[error("it is corrupt")]
     Corrupt,
     #[error("it is a BoltDB file from upstream Kapacitor")]
     Bolt,
-    #[error("it is not a kapacitord database")]
+    #[error("it is corrupt, or is not a kapacitord database")]
     Foreign,
     #[error(
         "its data version is {version}, but this release reads version {OLDEST} and later: restore \
@@ -100,7 +115,10 @@ impl From<redb::Error> for DatabaseError {
         match error {
             // This is how redb reports a file that lacks its magic number.
             redb::Error::Io(error) if error.kind() == ErrorKind::InvalidData => Self::Foreign,
+            redb::Error::Io(error) if error.kind() == ErrorKind::UnexpectedEof => Self::Corrupt,
             redb::Error::Io(error) => Self::Io(error),
+            redb::Error::Corrupted(_) => Self::Corrupt,
+            redb::Error::DatabaseAlreadyOpen => Self::InUse,
             other => Self::Redb(Box::new(other)),
         }
     }
@@ -170,12 +188,12 @@ mod tests {
             (ErrorKind::PermissionDenied, "chown -R "),
             (ErrorKind::StorageFull, "Free up disk space"),
             (ErrorKind::ReadOnlyFilesystem, "Mount the volume"),
-            (ErrorKind::UnexpectedEof, REBUILD),
+            (ErrorKind::UnexpectedEof, REPLACE_DATABASE),
         ] {
             let error = DatabaseError::from(redb::Error::Io(kind.into()));
             let text = OpenError::from_database(Path::new("/data/k.redb"), error).to_string();
             assert!(text.contains(advice), "{text}");
-            assert_eq!(text.contains("backup"), advice == REBUILD, "{text}");
+            assert_eq!(text.contains("backup"), advice == REPLACE_DATABASE, "{text}");
         }
     }
 }

@@ -34,14 +34,15 @@ pub fn write_whole(path: &Path, bytes: &[u8]) -> io::Result<()> {
     }
 }
 
-/// The content of a file, `None` if it does not exist.
+/// The content of a file, `None` if it does not exist. Invalid UTF-8 becomes U+FFFD, so that the
+/// caller can say what is wrong with the content.
 pub(super) fn read_if_there(path: &Path, limit: u64) -> io::Result<Option<String>> {
     use io::Read as _;
     let file = match File::open(path) {
         Err(e) if e.kind() == io::ErrorKind::NotFound => return Ok(None),
         other => other?,
     };
-    let mut text = String::new();
-    file.take(limit).read_to_string(&mut text)?;
-    Ok(Some(text))
+    let mut bytes = Vec::new();
+    file.take(limit).read_to_end(&mut bytes)?;
+    Ok(Some(String::from_utf8_lossy(&bytes).into_owned()))
 }

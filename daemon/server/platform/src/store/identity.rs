@@ -5,6 +5,7 @@
 //! rewritten at every start and change. An invalid UUID aborts the start.
 
 use std::path::{Path, PathBuf};
+use std::sync::OnceLock;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
@@ -12,6 +13,7 @@ use gossip::Key;
 use model::{ClusterId, MemberId};
 
 use super::error::FileError;
+use super::file_permissions::create_dir;
 use super::files::{read_if_there, write_whole};
 use crate::config::keys::read_cluster_keys;
 use crate::system::logging::Secret;
@@ -37,6 +39,12 @@ pub enum IdentityError {
     InvalidId { path: PathBuf, content: String },
     #[error("{0}; remove the file to generate a new key")]
     InvalidKey(String),
+    #[error(
+        "the admin token in {} is damaged: remove the file to generate a new token, and give that \
+         to any clients that have a copy of the old one",
+        path.display()
+    )]
+    InvalidToken { path: PathBuf },
     #[error("failed to get random bytes from the system: {0}")]
     Random(getrandom::Error),
 }
@@ -47,11 +55,13 @@ type Result<T> = std::result::Result<T, IdentityError>;
 #[derive(Clone, Debug)]
 pub struct IdentityFiles {
     dir: PathBuf,
+    /// The token that the running member accepts.
+    admin_token: OnceLock<Secret>,
 }
 
 impl IdentityFiles {
     pub(super) fn new(dir: &Path) -> Self {
-        Self { dir: dir.to_owned() }
+        Self { dir: dir.to_owned(), admin_token: OnceLock::new() }
     }
 
     /// True if a member has run here. The original writes the ids, too, but no key.
@@ -113,14 +123,34 @@ impl IdentityFiles {
     /// the owner can read.
     ///
     /// # Errors
-    /// [`IdentityError::File`] if the file cannot be read or written, and [`IdentityError::Random`]
-    /// if the system has no random bytes.
+    /// [`IdentityError::File`] if the file cannot be read or written,
+    /// [`IdentityError::InvalidToken`] if it is damaged, and [`IdentityError::Random`] if the system
+    /// has no random bytes.
     pub fn admin_token(&self) -> Result<Secret> {
-        if let Some(text) = self.read_text(ADMIN_TOKEN)?
-            && !text.trim().is_empty()
+        let text = self.read_text(ADMIN_TOKEN)?.unwrap_or_default();
+        let is_damage = |c: char| c.is_control() || c == char::REPLACEMENT_CHARACTER;
+        let token = match text.trim() {
+            "" => self.create_admin_token()?,
+            text if text.contains(is_damage) => {
+                return Err(IdentityError::InvalidToken { path: self.dir.join(ADMIN_TOKEN) });
+            }
+            text => Secret::new(text),
+        };
+        Ok(self.admin_token.get_or_init(|| token).clone())
+    }
+
+    /// Writes the token in use again if its file is missing. That fails if the member may not create
+    /// its own directory, until somebody else has done so.
+    pub(super) fn restore_admin_token(&self) {
+        if let Some(token) = self.admin_token.get()
+            && !self.dir.join(ADMIN_TOKEN).exists()
         {
-            return Ok(Secret::new(text.trim()));
+            let _ = create_dir(&self.dir);
+            let _ = self.write_text(ADMIN_TOKEN, &format!("{}\n", token.expose()));
         }
+    }
+
+    fn create_admin_token(&self) -> Result<Secret> {
         let mut bytes = [0; TOKEN_BYTES];
         getrandom::fill(&mut bytes).map_err(IdentityError::Random)?;
         let token = URL_SAFE_NO_PAD.encode(bytes);

@@ -25,13 +25,18 @@ use format::{HEADER, encode_frame, encode_record, frame_size};
 use parking_lot::{Mutex, MutexGuard};
 use segment::Segment;
 
-use super::error::{FileError, REBUILD};
+use super::commit_mark::CommitMark;
+use super::error::{DISCARD_JOURNAL, FileError};
+use super::held_file::MissingFile;
 
 /// Largest record, in bytes.
 pub const RECORD_LIMIT: usize = 16 * 1024 * 1024;
 
 /// The size of a segment, unless a single append needs more.
 pub const SEGMENT_BYTES: u64 = 8 * 1024 * 1024;
+
+/// The file that notes the position of the last record on disk.
+const POSITION_FILE: &str = ".position";
 
 /// The consequence of missing records, for the log.
 pub(super) const LOST: &str =
@@ -66,12 +71,8 @@ pub enum JournalError {
 pub enum OpenJournalError {
     #[error(transparent)]
     File(#[from] FileError),
-    #[error(
-        "the journal is damaged: {}: {damage}. {REBUILD}, or move {} aside to start without its \
-         events (the member keeps its tasks, handlers and identity)",
-        file.display(), dir.display()
-    )]
-    Damaged { dir: PathBuf, file: PathBuf, damage: Damage },
+    #[error("the journal is damaged: {}: {damage}. {DISCARD_JOURNAL}", file.display())]
+    Damaged { file: PathBuf, damage: Damage },
 }
 
 #[derive(Debug)]
@@ -79,6 +80,9 @@ pub struct Journal {
     dir: PathBuf,
     segment_bytes: u64,
     segments: Mutex<Segments>,
+    /// Updated while `segments` is locked.
+    mark: Mutex<CommitMark>,
+    lost: u64,
     refused: AtomicU64,
     #[cfg(test)]
     disk_is_full: std::sync::atomic::AtomicBool,
@@ -113,14 +117,36 @@ impl Journal {
             super::file_permissions::create_dir(dir).map_err(&io)?;
             dir.parent().map_or(Ok(()), segment::sync_dir).map_err(io)?;
         }
+        let segments = recover::recover(dir, replay)?;
+        let mut mark = CommitMark::open(&dir.join(POSITION_FILE));
+        let lost = mark.reset(segments.last().0);
         Ok(Self {
             dir: dir.to_owned(),
             segment_bytes,
-            segments: Mutex::new(recover::recover(dir, replay)?),
+            segments: Mutex::new(segments),
+            mark: Mutex::new(mark),
+            lost,
             refused: AtomicU64::new(0),
             #[cfg(test)]
             disk_is_full: std::sync::atomic::AtomicBool::new(false),
         })
+    }
+
+    /// The number of records that had been on disk, but were missing from the end of the journal
+    /// when it was opened.
+    pub(super) fn lost(&self) -> u64 {
+        self.lost
+    }
+
+    /// Checks that the next start would find what is appended now.
+    pub(super) fn check(&self) -> Result<(), MissingFile> {
+        self.check_segments(&self.lock())
+    }
+
+    fn check_segments(&self, segments: &Segments) -> Result<(), MissingFile> {
+        let is_in_place =
+            segments.current.as_ref().map_or_else(|| self.dir.is_dir(), Segment::is_in_place);
+        if is_in_place { Ok(()) } else { Err(MissingFile::Journal(self.dir.clone())) }
     }
 
     fn lock(&self) -> MutexGuard<'_, Segments> {
@@ -131,7 +157,7 @@ impl Journal {
     ///
     /// # Errors
     /// [`JournalError::TooLarge`] if a record exceeds the limit, and [`JournalError::Write`] if the
-    /// disk fails. The position does not advance.
+    /// disk fails or the journal is no longer at its path. The position does not advance.
     pub fn append<'a>(
         &self,
         records: impl IntoIterator<Item = (u8, &'a [u8])>,
@@ -178,6 +204,7 @@ impl Journal {
         if self.disk_is_full.load(Ordering::Relaxed) {
             return Err(io::ErrorKind::StorageFull.into());
         }
+        self.check_segments(segments).map_err(io::Error::other)?;
         let first = segments.next;
         let bytes = frame_size(body.len());
         if !segments.current.as_ref().is_some_and(|current| current.has_room(bytes)) {
@@ -197,6 +224,8 @@ impl Journal {
         current.sync(&self.dir)?;
         current.end += frame.len() as u64;
         segments.next.0 += u64::from(records);
+        // A second sync would slow down every alert.
+        self.mark.lock().set(segments.last().0);
         Ok(())
     }
 

@@ -8,9 +8,12 @@ use parking_lot::Mutex;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
+use super::commit_mark::CommitMark;
+use super::damage::{DamagedFile, Lost};
 use super::database::Database;
-use super::error::{FileError, OpenError, StoreError};
+use super::error::{DatabaseError, FileError, OpenError, StoreError};
 use super::file_permissions;
+use super::held_file::{HeldFile, MissingFile};
 use super::identity::IdentityFiles;
 use super::journal::{Journal, LOST, Position, SEGMENT_BYTES};
 use super::lock::lock;
@@ -22,7 +25,13 @@ pub struct Store {
     // Fields are dropped in order, so the lock is released last.
     journal: Journal,
     database: Database,
+    database_file: HeldFile,
+    /// Locked during a commit, so that commits are numbered in order.
+    last_commit: Mutex<CommitMark>,
     identity: IdentityFiles,
+    damage: Vec<DamagedFile>,
+    /// The result of the last [`Self::check_files`].
+    missing_file: Mutex<Option<MissingFile>>,
     /// The error of the last database write, if it failed.
     trouble: Mutex<Option<String>>,
     _lock: File,
@@ -49,7 +58,8 @@ impl Store {
         let identity = IdentityFiles::new(data_dir);
 
         let path = database;
-        if !path.exists() && identity.were_written() {
+        let had_database = path.exists();
+        if !had_database && identity.were_written() {
             tracing::warn!(
                 service = "storage", file = %path.display(),
                 "the database is missing, so this member is starting without definitions or \
@@ -57,13 +67,75 @@ impl Store {
             );
         }
         let database = Database::open(path).map_err(|e| OpenError::from_database(path, e))?;
+        let database_file =
+            HeldFile::open(path).map_err(FileError::wrap("open the database", path))?;
+
+        let mut damage = Vec::new();
+        let mut last_commit = CommitMark::open(&path.with_added_extension("commit"));
+        let lost = last_commit.reset(database.last_commit()?);
+        // A new database or a backup has replaced the old one on purpose.
+        if lost > 0 && had_database && !database.is_backup()? {
+            damage.push(DamagedFile::report(path.to_owned(), Lost::Commits(lost)));
+        }
 
         let dir = data_dir.join("journal");
         if !dir.exists() && identity.were_written() && !database.is_backup()? {
             tracing::warn!(service = "storage", dir = %dir.display(), "the journal is missing: {LOST}");
         }
         let journal = open_journal(&dir, &database, replay)?;
-        Ok(Self { journal, database, identity, trouble: Mutex::default(), _lock: lock })
+        if journal.lost() > 0 {
+            damage.push(DamagedFile::report(dir, Lost::JournalRecords(journal.lost())));
+        }
+
+        Ok(Self {
+            journal,
+            database,
+            database_file,
+            last_commit: Mutex::new(last_commit),
+            identity,
+            damage,
+            missing_file: Mutex::default(),
+            trouble: Mutex::default(),
+            _lock: lock,
+        })
+    }
+
+    /// The confirmed writes that were found to be lost when the store was opened.
+    pub fn damage(&self) -> &[DamagedFile] {
+        &self.damage
+    }
+
+    /// Checks that the next start would find what is written now.
+    ///
+    /// A deleted database stays readable, and a backup can still save it. That needs the admin
+    /// token, so this writes the token again if it was deleted along with the database.
+    ///
+    /// # Errors
+    /// The file that is no longer at its path.
+    pub fn check_files(&self) -> Result<(), MissingFile> {
+        if self.database_file.is_deleted() {
+            self.identity.restore_admin_token();
+        }
+        let result = self.check_database().and_then(|()| self.journal.check());
+        *self.missing_file.lock() = result.clone().err();
+        result
+    }
+
+    /// The error of the last [`Self::check_files`]. This doesn't access the disk.
+    pub fn missing_file(&self) -> Option<MissingFile> {
+        self.missing_file.lock().clone()
+    }
+
+    fn check_database(&self) -> Result<(), MissingFile> {
+        if self.database_file.is_in_place() {
+            Ok(())
+        } else {
+            Err(MissingFile::Database(self.database_file.path.clone()))
+        }
+    }
+
+    fn check_writable(&self) -> Result<(), StoreError> {
+        self.check_database().map_err(|file| StoreError::Write(DatabaseError::Missing(file)))
     }
 
     pub fn journal(&self) -> &Journal {
@@ -78,9 +150,17 @@ impl Store {
     /// Makes all `changes` durable in one commit, or none.
     ///
     /// # Errors
-    /// [`StoreError::Write`] if the commit fails. Nothing has changed then.
+    /// [`StoreError::Write`] if the commit fails, or if the database is no longer at its path.
+    /// Nothing has changed then.
     pub fn write(&self, changes: &[Change]) -> Result<(), StoreError> {
-        let result = self.database.write(changes);
+        let mut last_commit = self.last_commit.lock();
+        self.check_writable()?;
+        let number = last_commit.number() + 1;
+        let result = self.database.commit(changes, number);
+        if result.is_ok() {
+            last_commit.set(number);
+            last_commit.sync();
+        }
         let trouble = result.as_ref().err().map(ToString::to_string);
         *self.trouble.lock() = trouble;
         result
@@ -188,6 +268,7 @@ impl Store {
     /// # Errors
     /// If the position cannot be written. The data directory is unlocked all the same.
     pub fn close(self) -> Result<(), StoreError> {
+        self.check_writable()?;
         let Self { journal, database, _lock: lock, .. } = self;
         let result = database.close(journal.position().0);
         drop(lock);

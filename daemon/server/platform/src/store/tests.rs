@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use redb::{ReadableDatabase as _, ReadableTable as _};
 use serde::{Deserialize, Serialize};
 
+use super::damage::Lost;
 use super::*;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -92,7 +93,11 @@ fn a_truncated_or_corrupt_database_is_an_error_that_says_how_to_restore() {
             }
             Err(e) => {
                 let text = e.to_string();
-                assert!(text.contains("Rebuild the member from a backup"), "{what}: {text}");
+                for advice in ["gets their data", "only member, rebuild it from a backup"] {
+                    assert!(text.contains(advice), "{what}: {text}");
+                }
+                let (_, reason) = text.split_once("kapacitor.redb: ").expect("the file is named");
+                assert!(reason.starts_with("it is "), "{what}: a library's wording: {text}");
             }
         }
     };
@@ -242,6 +247,7 @@ fn a_backup_brings_the_rows_back_and_replaces_the_journal() {
         let store = open(dir).expect("opened");
         assert_eq!(store.list(TASKS).expect("read"), [("a".into(), task("one"))]);
         assert_eq!(store.journal().position(), Position(0));
+        assert_eq!(lost(&store), [], "the older data is no damage");
         drop(store);
 
         let store = open(dir).expect("opened after a crash");
@@ -253,5 +259,120 @@ fn a_backup_brings_the_rows_back_and_replaces_the_journal() {
         let store = open(dir).expect("opened");
         assert!(!store.is_backup().expect("read"));
         assert_eq!(store.journal().position(), Position(1));
+    }
+}
+
+fn lost(store: &Store) -> Vec<Lost> {
+    store.damage().iter().map(|file| file.lost).collect()
+}
+
+/// Returns the content of a file with the first byte of each `word` zeroed.
+fn with_damaged(file: &Path, word: &str) -> Vec<u8> {
+    let mut bytes = std::fs::read(file).expect("readable");
+    let windows = bytes.windows(word.len()).enumerate();
+    let found: Vec<_> = windows.filter(|(_, at)| *at == word.as_bytes()).map(|(n, _)| n).collect();
+    assert!(!found.is_empty(), "{word} is in {}", file.display());
+    for at in found {
+        bytes[at] = 0;
+    }
+    bytes
+}
+
+#[test]
+fn damage_to_the_newest_commit_is_reported_once() {
+    let (_keep, dir) = data_dir();
+    let database = dir.join("kapacitor.redb");
+    let segment = dir.join("journal/0000000000000001.segment");
+    let store = open(&dir).expect("created");
+    for word in ["older", "newest"] {
+        store.put(TASKS, word, &task(word)).expect("stored");
+        store.journal().append([(1, word.as_bytes()), (1, &b""[..])]).expect("written");
+    }
+    // The files are read while they are open, as a crash leaves them.
+    let damaged = [&database, &segment].map(|file| (file, with_damaged(file, "newest")));
+    drop(store);
+    for (file, bytes) in damaged {
+        std::fs::write(file, bytes).expect("written");
+    }
+
+    let store = open(&dir).expect("opened");
+    assert_eq!(store.list(TASKS).expect("read"), [("older".into(), task("older"))]);
+    assert_eq!(lost(&store), [Lost::Commits(1), Lost::JournalRecords(2)]);
+    drop(store);
+    assert_eq!(lost(&open(&dir).expect("opened")), []);
+}
+
+#[test]
+fn an_interrupted_commit_is_no_damage() {
+    let (_keep, dir) = data_dir();
+    let store = open(&dir).expect("created");
+    store.put(TASKS, "older", &task("older")).expect("stored");
+    let read = |name| (name, std::fs::read(dir.join(name)).expect("readable"));
+    let marks = ["kapacitor.redb.commit", "journal/.position"].map(read);
+    store.put(TASKS, "newest", &task("newest")).expect("stored");
+    store.journal().append([(1, &b"newest"[..])]).expect("written");
+    let tear = |name| (name, with_damaged(&dir.join(name), "newest"));
+    let torn = ["kapacitor.redb", "journal/0000000000000001.segment"].map(tear);
+    drop(store);
+    for (name, bytes) in marks.into_iter().chain(torn) {
+        std::fs::write(dir.join(name), bytes).expect("written");
+    }
+
+    let store = open(&dir).expect("opened");
+    assert_eq!(store.list(TASKS).expect("read").len(), 1);
+    assert_eq!(lost(&store), []);
+}
+
+#[test]
+fn nothing_is_written_to_a_file_that_the_next_start_would_not_find() {
+    // What is moved away, and whether rows and records can still be written.
+    for (moved, expect) in [
+        ("data", (false, false)),
+        ("data/kapacitor.redb", (false, true)),
+        ("data/journal", (true, false)),
+        ("data/journal/0000000000000001.segment", (true, false)),
+    ] {
+        let (keep, dir) = data_dir();
+        let store = open(&dir).expect("created");
+        let write = || {
+            let row = store.put(TASKS, "a", &task("one"));
+            (row.is_ok(), store.journal().append([(1, &b"a"[..])]).is_ok())
+        };
+        assert_eq!(write(), (true, true));
+        let (path, away) = (keep.path().join(moved), keep.path().join("away"));
+        std::fs::rename(&path, &away).expect("moved");
+        assert_eq!(write(), expect, "{moved}");
+        let missing = store.check_files().expect_err(moved);
+        assert_eq!(matches!(missing, MissingFile::Journal(_)), expect.0, "{moved}");
+
+        std::fs::write(&path, "something else").expect("replaced");
+        assert_eq!(write(), expect, "{moved} was replaced");
+        std::fs::remove_file(&path).expect("removed");
+
+        std::fs::rename(&away, &path).expect("moved back");
+        assert_eq!(store.check_files(), Ok(()));
+        assert_eq!(write(), (true, true), "{moved} is back");
+    }
+}
+
+#[test]
+fn a_damaged_identity_file_is_named_along_with_a_remedy_that_works() {
+    type Read = fn(&IdentityFiles) -> Result<(), IdentityError>;
+    let readers: [(&str, Read); 4] = [
+        ("admin.token", |files| files.admin_token().map(drop)),
+        ("server.id", |files| files.member().map(drop)),
+        ("cluster.id", |files| files.cluster().map(drop)),
+        ("cluster.key", |files| files.key().map(drop)),
+    ];
+    let (_keep, dir) = data_dir();
+    let store = open(&dir).expect("created");
+    for (name, read) in readers {
+        for content in [&b"abc\xff\xfedef\n"[..], &[0; 44]] {
+            std::fs::write(dir.join(name), content).expect("written");
+            let text = read(store.identity()).expect_err(name).to_string();
+            assert!(text.contains(name) && text.contains("remove the file"), "{text}");
+            std::fs::remove_file(dir.join(name)).expect("removed");
+            read(store.identity()).expect(name);
+        }
     }
 }

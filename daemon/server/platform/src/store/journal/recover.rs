@@ -25,8 +25,7 @@ pub(super) fn recover(
     };
     for id in ids {
         let path = segment::path(dir, id);
-        let damaged =
-            |damage| OpenJournalError::Damaged { dir: dir.to_owned(), file: path.clone(), damage };
+        let damaged = |damage| OpenJournalError::Damaged { file: path.clone(), damage };
         let bytes = std::fs::read(&path).map_err(FileError::wrap("read", &path))?;
         let header = decode_header(&bytes).ok_or_else(|| damaged(Damage::Header))?;
         if header.number != id.0 {

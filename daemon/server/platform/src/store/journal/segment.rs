@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use super::format::{HEADER, SegmentHeader, encode_end, encode_header};
 use super::{Position, SegmentId};
 use crate::store::file_permissions::FILE_MODE;
+use crate::store::held_file::HeldFile;
 
 const EXTENSION: &str = "segment";
 
@@ -43,7 +44,7 @@ pub(super) fn sync_dir(dir: &Path) -> io::Result<()> {
 #[derive(Debug)]
 pub(super) struct Segment {
     pub(super) id: SegmentId,
-    file: File,
+    held: HeldFile,
     pub(super) size: u64,
     /// Where the next frame goes.
     pub(super) end: u64,
@@ -68,18 +69,23 @@ impl Segment {
             encode_header(SegmentHeader { number: id.0, first: first.0, size: size_in_header });
         file.write_all_at(&header, 0)?;
         file.sync_data()?;
-        std::fs::rename(&prepared, path(dir, id))?;
-        Ok(Self { id, size, file, end: HEADER as u64, is_name_durable: false })
+        let held = HeldFile { file, path: path(dir, id) };
+        std::fs::rename(&prepared, &held.path)?;
+        Ok(Self { id, size, held, end: HEADER as u64, is_name_durable: false })
+    }
+
+    pub(super) fn is_in_place(&self) -> bool {
+        self.held.is_in_place()
     }
 
     /// Writes frames at `end` without advancing it, so that the write can be repeated after an
     /// error.
     pub(super) fn write(&self, frames: &[u8]) -> io::Result<()> {
-        self.file.write_all_at(frames, self.end)
+        self.held.file.write_all_at(frames, self.end)
     }
 
     pub(super) fn sync(&mut self, dir: &Path) -> io::Result<()> {
-        self.file.sync_data()?;
+        self.held.file.sync_data()?;
         if !self.is_name_durable {
             sync_dir(dir)?;
             self.is_name_durable = true;

@@ -122,7 +122,7 @@ fn damage_is_reported_with_file_offset_and_remedy() {
     std::fs::write(&one, &flipped).expect("written");
     let text = damage(&dir);
     assert!(text.contains("0000000000000001.segment: byte 776: the record is damaged"), "{text}");
-    assert!(text.contains("Rebuild the member from a backup"), "{text}");
+    assert!(text.contains("Move the journal directory aside"), "{text}");
 
     std::fs::write(&one, &whole[..2000]).expect("cut inside a record");
     assert!(damage(&dir).contains("byte 1520: the file is truncated"));
