@@ -36,6 +36,15 @@ fn the_readme_shows_the_main_path() {
     }
 }
 
+/// `cargo install --git` doesn't read the repository's `.cargo/config.toml`.
+#[test]
+fn the_install_command_configures_the_allocator_like_other_builds() {
+    let config = read(".cargo/config.toml");
+    let flags = config.lines().find_map(|line| line.strip_prefix("HOST_CFLAGS = "));
+    let setting = format!("HOST_CFLAGS='{}'", flags.expect("the flags").trim_matches('"'));
+    assert!(read("docs/install.md").contains(&setting), "docs/install.md must set {setting}");
+}
+
 #[test]
 fn every_page_is_in_the_table_of_contents() {
     let contents = read("docs/SUMMARY.md");
