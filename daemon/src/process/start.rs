@@ -186,7 +186,7 @@ fn recheck_tasks(app: &App) -> Box<dyn Fn() + Send + Sync> {
     Box::new(move || workers.iter().for_each(|worker| worker.give(Job::Check)))
 }
 
-/// Creates the InfluxDB clients and starts syncing subscriptions.
+/// Creates the InfluxDB clients, starts syncing subscriptions, and resumes the saved writes.
 async fn connect_influxdbs(app: &App) -> anyhow::Result<FirstPasses> {
     let syncs = &app.subscription_syncs;
     let change = syncs.prepare(&app.overrides.in_effect().influxdb).or_else(|error| {
@@ -201,6 +201,7 @@ async fn connect_influxdbs(app: &App) -> anyhow::Result<FirstPasses> {
         anyhow::Ok(change)
     })?;
     let first_passes = syncs.follow(change).await;
+    tokio::task::block_in_place(|| app.influxdb_writer.restore());
     if !app.tasks.is_held() {
         create_history_database(app);
     }
@@ -361,8 +362,7 @@ impl Handle {
 
         // Tasks handle their queued points as they stop, so the writers are flushed after them.
         let _ = tokio::time::timeout_at(by(6), self.app.tasks.suspend_all(by(5))).await;
-        let _ = tokio::time::timeout_at(by(7), self.app.cluster_writer.flush()).await;
-        self.app.influxdb_writer.stop(by(7)).await;
+        self.app.cluster_writer.stop(by(7)).await;
 
         // The tasks raise no more events, so the member can hand over the pending ones. The RPC
         // port stays open until then, for the reports of the other members.

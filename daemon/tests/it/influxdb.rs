@@ -1,5 +1,6 @@
 //! Writes and queries of tasks, against a fake InfluxDB that records them. `e2e` uses a real one.
 
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 
 use axum::Router;
@@ -9,7 +10,7 @@ use axum::routing::{get, post};
 use serde_json::{Value as Json, json};
 
 use crate::cluster::{cluster_with, define_on_all};
-use crate::daemon::{Daemon, alerts_in, task};
+use crate::daemon::{ALERT, Daemon, Setting, alerts_in, task};
 use crate::wait::{same, until};
 
 /// An InfluxDB that has one measurement, and accepts all points except those for the database
@@ -17,6 +18,8 @@ use crate::wait::{same, until};
 #[derive(Clone, Default)]
 pub(crate) struct Influx {
     lines: Arc<Mutex<Vec<String>>>,
+    /// While true, writes fail with 503.
+    is_down: Arc<AtomicBool>,
     /// All requests except SHOW, as form data.
     pub(crate) statements: Arc<Mutex<Vec<String>>>,
 }
@@ -32,6 +35,9 @@ impl Influx {
         let write = async |State(all): State<Influx>, uri: Uri, body: String| {
             if uri.query().is_some_and(|query| query.contains("db=nodb")) {
                 return StatusCode::NOT_FOUND;
+            }
+            if all.is_down.load(Ordering::Relaxed) {
+                return StatusCode::SERVICE_UNAVAILABLE;
             }
             all.lines.lock().expect("no panic").extend(body.lines().map(str::to_owned));
             StatusCode::NO_CONTENT
@@ -65,16 +71,39 @@ impl Influx {
     }
 }
 
-/// Three members with this InfluxDB, which sends them nothing.
-async fn members(influx: &Influx) -> Vec<Daemon> {
-    let urls = format!("[\"{}\"]", influx.start().await);
-    let settings = [
+/// The settings for an InfluxDB that sends the member nothing.
+fn unsubscribed(urls: &str) -> Vec<Setting<'_>> {
+    vec![
         ("[[influxdb]]", "enabled", "true"),
         ("[[influxdb]]", "disable-subscriptions", "true"),
         ("[[influxdb]]", "compression", "\"none\""),
-        ("[[influxdb]]", "urls", &urls),
-    ];
-    cluster_with(3, &settings).await
+        ("[[influxdb]]", "urls", urls),
+    ]
+}
+
+/// Three members with this InfluxDB.
+async fn members(influx: &Influx) -> Vec<Daemon> {
+    let urls = format!("[\"{}\"]", influx.start().await);
+    cluster_with(3, &unsubscribed(&urls)).await
+}
+
+/// A member with this InfluxDB, and one more setting.
+async fn member_with(influx: &Influx, setting: Setting<'_>) -> Daemon {
+    let urls = format!("[\"{}\"]", influx.start().await);
+    let mut settings = unsubscribed(&urls);
+    // It would read back the series that the fake InfluxDB makes up.
+    settings.extend([("[task]", "catch-up", "'0s'"), setting]);
+    Daemon::with(&settings).await
+}
+
+/// Writes each point at once.
+const COPY: &str = "stream|from()|influxDBOut().database('d').buffer(1)";
+
+const SAVED_POINTS: &str = "data/unwritten-points.json";
+
+async fn has_no_saved_points(member: &Daemon) {
+    let file = member.path(SAVED_POINTS);
+    until("the saved points are removed", async || same(&file.exists(), &false)).await;
 }
 
 async fn written(member: &Daemon) -> Json {
@@ -115,6 +144,74 @@ async fn one_member_writes_the_points_of_a_task_and_another_goes_on() {
         same(&seen, &(2, 1))
     })
     .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn results_and_alert_history_outlast_restarts_while_influxdb_is_down() {
+    let influx = Influx::default();
+    let mut member = member_with(&influx, ("[alert]", "history-influxdb", "true")).await;
+    member.define("out", "stream|from()|influxDBOut().database('d')").await;
+    member.define("cpu", ALERT).await;
+    influx.is_down.store(true, Ordering::Relaxed);
+    let points = ["cpu,host=a value=99 1", "cpu,host=b value=99 2"];
+    for (n, point) in (1..).zip(points) {
+        member.write(point).await;
+        until("both tasks have handled the point", async || {
+            let alerts = member.events("cpu").await.len();
+            same(&(alerts, written(&member).await), &(n, json!([1, 0])))
+        })
+        .await;
+        member.restart().await;
+    }
+
+    influx.is_down.store(false, Ordering::Relaxed);
+    has_no_saved_points(&member).await;
+    let (history, copies): (Vec<_>, Vec<_>) =
+        influx.lines().into_iter().partition(|line| line.starts_with("alerts,"));
+    assert_eq!(copies, points);
+    assert_eq!(history.len(), 2, "{history:?}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn points_are_saved_with_the_snapshots_until_influxdb_accepts_them() {
+    let influx = Influx::default();
+    let member = member_with(&influx, ("[task]", "snapshot-interval", "'1s'")).await;
+    member.define("out", COPY).await;
+    influx.is_down.store(true, Ordering::Relaxed);
+    let point = "cpu,host=a value=1 1";
+    member.write(point).await;
+    until("a crash would keep the point", async || {
+        let saved = std::fs::read_to_string(member.path(SAVED_POINTS)).unwrap_or_default();
+        if saved.contains(point) { Ok(()) } else { Err(saved) }
+    })
+    .await;
+
+    influx.is_down.store(false, Ordering::Relaxed);
+    has_no_saved_points(&member).await;
+    assert_eq!(influx.lines(), [point]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_member_that_stops_writes_the_points_that_it_left_to_another() {
+    let influx = Influx::default();
+    let mut members = members(&influx).await;
+    define_on_all(&members, "out", COPY).await;
+    // Each member has a point that the others lack, as when they stop one after the other.
+    let point = |n: usize| format!("cpu,host=a value={n} {n}");
+    for (n, member) in members.iter().enumerate() {
+        member.write(&point(n)).await;
+        until("it has handled the point", async || same(&written(member).await[0], &json!(1)))
+            .await;
+    }
+    until("the writer has written", async || same(&influx.lines().is_empty(), &false)).await;
+
+    for (n, member) in members.iter_mut().enumerate() {
+        if !influx.lines().contains(&point(n)) {
+            member.stop().await;
+        }
+        until("its point is written", async || same(&influx.lines().contains(&point(n)), &true))
+            .await;
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -6,6 +6,7 @@
 pub mod cluster_writer;
 pub mod inventory;
 pub mod query;
+mod saved_writes;
 pub mod write;
 
 use std::collections::BTreeMap;

@@ -108,7 +108,7 @@ impl Base {
             .with_sources(influxdbs.sources.clone())
             .with_cache_bytes(memory::Share::Caches.bytes());
         let ingest = Arc::new(ingest);
-        let influxdb_writer = Writer::new(influxdbs.clone(), Runtime::current());
+        let influxdb_writer = Writer::new(influxdbs.clone(), &config.data_dir, Runtime::current());
         let cluster_writer = Arc::new(ClusterWriter::new(handle.clone(), influxdb_writer.clone()));
 
         let backend = TaskBackend::new(

@@ -3,7 +3,8 @@
 //!
 //! [`member::Member::writes_points_of`] picks the writer. The others buffer the last minute of
 //! points and write them if they take over, because the previous writer may have failed before
-//! writing them. InfluxDB ignores duplicate points.
+//! writing them. They also write them when they stop, because the writer may have stopped just
+//! before. InfluxDB ignores duplicate points.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -13,7 +14,7 @@ use engine::{Destination, Write};
 use model::Str;
 use platform::system::memory::Share;
 use tokio::sync::{mpsc, oneshot};
-use tokio::time::{Instant, interval};
+use tokio::time::{Instant, interval, timeout_at};
 
 use super::write::Writer;
 use crate::cluster::member_handle::MemberHandle;
@@ -35,6 +36,8 @@ enum Message {
     CreateDatabase(Arc<Destination>),
     /// Write the buffered points of a task, even if another member is its writer.
     WriteBuffered(Str),
+    /// Write the buffered points of all tasks.
+    WriteAllBuffered,
     /// Drop the buffered points of a task.
     Forget(Str),
     /// Replies once all earlier messages have been handled.
@@ -84,10 +87,26 @@ impl ClusterWriter {
     }
 
     /// Waits until all earlier points have been passed to the writer or buffered.
-    pub async fn flush(&self) {
+    pub(crate) async fn flush(&self) {
         let (done, flushed) = oneshot::channel();
         let _ = self.messages.send(Message::Flush(done));
         let _ = flushed.await;
+    }
+
+    /// Saves the earlier points that this member has yet to write.
+    pub(crate) async fn save(&self) {
+        self.flush().await;
+        self.writer.save().await;
+    }
+
+    /// Writes all points, including the buffered ones, or saves them for the next start. Call it
+    /// after the tasks have stopped.
+    pub async fn stop(&self, deadline: Instant) {
+        let _ = self.messages.send(Message::WriteAllBuffered);
+        // The flush waits for the member, and must leave the writer time to save.
+        let halfway = deadline - deadline.saturating_duration_since(Instant::now()) / 2;
+        let _ = timeout_at(halfway, self.flush()).await;
+        self.writer.stop(deadline).await;
     }
 }
 
@@ -115,6 +134,7 @@ impl WriteGate {
                     Some(Message::Write(task, write)) => self.take(task, write).await,
                     Some(Message::CreateDatabase(to)) => self.writer.create_database(&to),
                     Some(Message::WriteBuffered(task)) => self.write_buffered(&task),
+                    Some(Message::WriteAllBuffered) => self.write_all_buffered(),
                     Some(Message::Forget(task)) => drop(self.take_buffered(&task)),
                     Some(Message::Flush(done)) => drop(done.send(())),
                 },
@@ -149,6 +169,12 @@ impl WriteGate {
     fn write_buffered(&mut self, task: &Str) {
         for (_, write) in self.take_buffered(task) {
             self.writer.write(task, write);
+        }
+    }
+
+    fn write_all_buffered(&mut self) {
+        while let Some(task) = self.buffered.keys().next().cloned() {
+            self.write_buffered(&task);
         }
     }
 

@@ -3,9 +3,14 @@
 //! Each database has a queue that is written in order. After a transient failure, points stay
 //! queued and are retried. Beyond `max_waiting()` the oldest are dropped. Points that InfluxDB
 //! rejects permanently are dropped and logged.
+//!
+//! A task that restarts from a snapshot does not produce its earlier points again. So the queues
+//! are saved with the snapshots, and when the member stops.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::fmt;
+use std::io;
+use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -22,6 +27,7 @@ use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep, timeout_at};
 
 use super::InfluxDbs;
+use super::saved_writes::{self, SavedWrites};
 
 /// Limit for all queues together, in bytes.
 pub(crate) fn max_waiting() -> usize {
@@ -40,6 +46,8 @@ pub struct Writer {
     influxdbs: Arc<InfluxDbs>,
     runtime: Handle,
     state: Mutex<Queues>,
+    /// Locked before `state`, so that older content never replaces newer content.
+    file: Mutex<SavedWrites>,
     stopping: watch::Sender<bool>,
 }
 
@@ -67,7 +75,11 @@ struct Queues {
 /// The queue of one database.
 #[derive(Default)]
 struct Queue {
+    /// The items of the request that is in flight.
+    sending: Vec<Item>,
     waiting: VecDeque<Item>,
+    /// True if the file has items of this queue.
+    is_saved: bool,
     /// Drains the queue. `None` while it is empty.
     task: Option<JoinHandle<()>>,
     status: WriteStatus,
@@ -88,7 +100,7 @@ pub struct WriteStatus {
     pub loss: Option<String>,
 }
 
-enum Item {
+pub(super) enum Item {
     Create(Arc<Destination>),
     Lines {
         task: Str,
@@ -99,6 +111,13 @@ enum Item {
 }
 
 impl Item {
+    pub(super) fn destination(&self) -> &Arc<Destination> {
+        match self {
+            Self::Create(to) => to,
+            Self::Lines { write, .. } => &write.to,
+        }
+    }
+
     fn bytes(&self) -> usize {
         match self {
             Self::Create(_) => 0,
@@ -107,11 +126,31 @@ impl Item {
     }
 }
 
+/// A request to InfluxDB.
+enum Request {
+    Create(Arc<Destination>),
+    Write(Arc<Destination>, String),
+}
+
 impl Writer {
-    pub fn new(influxdbs: Arc<InfluxDbs>, runtime: Handle) -> Arc<Self> {
+    pub fn new(influxdbs: Arc<InfluxDbs>, data_dir: &Path, runtime: Handle) -> Arc<Self> {
         let state = Mutex::default();
+        let file = Mutex::new(SavedWrites::new(data_dir));
         let stopping = watch::channel(false).0;
-        Arc::new(Self { influxdbs, runtime, state, stopping })
+        Arc::new(Self { influxdbs, runtime, state, file, stopping })
+    }
+
+    /// Queues the points that the previous run has saved. Call it once the InfluxDBs are
+    /// configured, and before any write or save. Blocks on the disk.
+    pub fn restore(self: &Arc<Self>) {
+        let items = self.file.lock().read();
+        let mut state = self.state();
+        for item in items {
+            self.add(&mut state, item);
+        }
+        for queue in state.queues.values_mut() {
+            queue.is_saved = true;
+        }
     }
 
     fn state(&self) -> MutexGuard<'_, Queues> {
@@ -124,27 +163,26 @@ impl Writer {
     }
 
     pub(crate) fn write(self: &Arc<Self>, task: &Str, write: Write) {
-        let to = Arc::clone(&write.to);
-        self.add(&to, Item::Lines { task: task.clone(), write, has_failed: false });
+        self.add(&mut self.state(), Item::Lines { task: task.clone(), write, has_failed: false });
     }
 
     /// Creates a database before any later write to it.
     pub fn create_database(self: &Arc<Self>, to: &Arc<Destination>) {
-        self.add(to, Item::Create(Arc::clone(to)));
+        self.add(&mut self.state(), Item::Create(Arc::clone(to)));
     }
 
-    fn add(self: &Arc<Self>, to: &Destination, item: Item) {
+    fn add(self: &Arc<Self>, state: &mut Queues, item: Item) {
+        let to = item.destination();
         // Resolve the default InfluxDB to its real name.
         let clients = self.influxdbs.now();
         let influxdb = clients.get(&to.influxdb).map_or(&to.influxdb, |(name, _)| name);
         let database = Database { influxdb: influxdb.clone(), name: to.database.clone() };
-        let mut state = self.state();
-        let Queues { queues, bytes } = &mut *state;
+        let Queues { queues, bytes } = state;
         let queue = queues.entry(database.clone()).or_default();
         *bytes += item.bytes();
         queue.status.waiting += item.bytes();
         queue.waiting.push_back(item);
-        if queue.task.is_none() {
+        if queue.task.is_none() && !*self.stopping.borrow() {
             queue.task = Some(self.runtime.spawn(Arc::clone(self).work(database)));
         }
         // Drop from the longest queue, so that an unreachable database does not affect the others.
@@ -158,13 +196,23 @@ impl Writer {
         }
     }
 
-    /// Drains a queue until it is empty, or until a write fails during shutdown.
     async fn work(self: Arc<Self>, database: Database) {
+        self.drain(&database).await;
+
+        // After a crash, points that stayed in the file could overwrite newer values.
+        let is_saved = self.state().queues.get(&database).is_some_and(|queue| queue.is_saved);
+        if is_saved {
+            self.save().await;
+        }
+    }
+
+    /// Drains a queue until it is empty, or until a write fails during shutdown.
+    async fn drain(&self, database: &Database) {
         let mut stopping = self.stopping.subscribe();
         let mut backoff = MIN_BACKOFF;
-        while let Some(items) = self.next(&database) {
-            let result = self.attempt(&database.influxdb, &items).await;
-            let will_retry = self.settle(&database, items, result);
+        while let Some(request) = self.next(database) {
+            let result = self.attempt(&database.influxdb, request).await;
+            let will_retry = self.settle(database, result);
             if !will_retry {
                 backoff = MIN_BACKOFF;
                 continue;
@@ -179,51 +227,42 @@ impl Writer {
         }
     }
 
-    /// Takes the items for the next request.
-    fn next(&self, database: &Database) -> Option<Vec<Item>> {
+    /// Moves the items for the next request to `sending`.
+    fn next(&self, database: &Database) -> Option<Request> {
         let mut state = self.state();
         let queue = state.queues.get_mut(database)?;
         let Some(first) = queue.waiting.pop_front() else {
             queue.task = None;
             return None;
         };
-        let mut items = vec![first];
-        if queue.status.trouble.is_some()
-            && let Item::Lines { write: first, .. } = &items[0]
+        let to = Arc::clone(first.destination());
+        let Item::Lines { write, .. } = &first else {
+            queue.sending.push(first);
+            return Some(Request::Create(to));
+        };
+
+        let mut lines = write.lines.clone();
+        queue.sending.push(first);
+        while queue.status.trouble.is_some()
+            && let Some(Item::Lines { write, .. }) = queue.waiting.front()
+            && write.to == to
+            && lines.len() + write.lines.len() <= MAX_REQUEST
         {
-            let to = Arc::clone(&first.to);
-            let mut bytes = first.lines.len();
-            let mut joins = |item: &mut Item| match item {
-                Item::Create(_) => false,
-                Item::Lines { write, .. } => {
-                    bytes += write.lines.len();
-                    write.to == to && bytes <= MAX_REQUEST
-                }
-            };
-            while let Some(item) = queue.waiting.pop_front_if(&mut joins) {
-                items.push(item);
-            }
+            lines.push_str(&write.lines);
+            queue.sending.extend(queue.waiting.pop_front());
         }
-        Some(items)
+        Some(Request::Write(to, lines))
     }
 
-    async fn attempt(&self, influxdb: &str, items: &[Item]) -> Result<(), Failure> {
+    async fn attempt(&self, influxdb: &str, request: Request) -> Result<(), Failure> {
         let clients = self.influxdbs.now();
         let Some((_, client)) = clients.get(influxdb) else {
             return Err(Failure::NotConfigured(influxdb.into()));
         };
-        let mut lines = String::new();
-        let mut to = None;
-        for item in items {
-            match item {
-                Item::Create(to) => return create(client, to).await,
-                Item::Lines { write, .. } => {
-                    lines.push_str(&write.lines);
-                    to = Some(&write.to);
-                }
-            }
-        }
-        let Some(to) = to else { return Ok(()) };
+        let (to, lines) = match request {
+            Request::Create(to) => return create(client, &to).await,
+            Request::Write(to, lines) => (to, lines),
+        };
         let to = influx::Destination {
             database: &to.database,
             retention_policy: &to.retention_policy,
@@ -234,11 +273,12 @@ impl Writer {
     }
 
     /// Records the result of a request. Returns true if its points were queued for a retry.
-    fn settle(&self, database: &Database, items: Vec<Item>, result: Result<(), Failure>) -> bool {
+    fn settle(&self, database: &Database, result: Result<(), Failure>) -> bool {
         let mut state = self.state();
         let Queues { queues, bytes } = &mut *state;
         let Some(queue) = queues.get_mut(database) else { return false };
         let Database { influxdb, name } = database;
+        let items = std::mem::take(&mut queue.sending);
 
         if let Err(failure) = &result
             && failure.is_transient()
@@ -308,23 +348,54 @@ impl Writer {
             .collect()
     }
 
+    /// Replaces the saved points with those that InfluxDB has yet to accept. A failure is logged.
+    pub(crate) async fn save(self: &Arc<Self>) {
+        let writer = Arc::clone(self);
+        let saved = self.runtime.spawn_blocking(move || writer.replace_file()).await;
+        if let Err(error) = saved.unwrap_or_else(|error| Err(error.into())) {
+            tracing::error!(
+                service = "influxdb", %error,
+                "failed to save the points that are waiting for InfluxDB; a restart loses them"
+            );
+        }
+    }
+
+    fn replace_file(&self) -> io::Result<()> {
+        let file = self.file.lock();
+        let mut state = self.state();
+        // A queue without points only creates its database, which each start does anyway.
+        for queue in state.queues.values_mut() {
+            queue.is_saved = queue.status.waiting > 0;
+        }
+        let saved = state.queues.values().filter(|queue| queue.is_saved);
+        let items = saved.flat_map(|queue| queue.sending.iter().chain(&queue.waiting));
+        let content = saved_writes::encode(items);
+        drop(state);
+        file.replace(content.as_deref())
+    }
+
     /// Flushes the queues. An unreachable InfluxDB gets one more attempt, after which its points
-    /// are lost.
-    pub async fn stop(&self, deadline: Instant) {
+    /// wait on the disk for the next start.
+    pub async fn stop(self: &Arc<Self>, deadline: Instant) {
         // `send_replace` also reaches tasks that have not subscribed yet.
         self.stopping.send_replace(true);
         let tasks: Vec<_> =
             self.state().queues.values_mut().filter_map(|queue| queue.task.take()).collect();
-        for task in tasks {
-            let _ = timeout_at(deadline, task).await;
-        }
+
+        // Saving comes first, because an InfluxDB that hangs takes all the time there is.
+        let flush = async {
+            self.save().await;
+            futures::future::join_all(tasks).await;
+        };
+        let _ = timeout_at(deadline, flush).await;
+
         for (Database { influxdb, name }, status) in self.status() {
             if status.waiting > 0 {
                 let why = status.trouble.unwrap_or_else(|| "timed out".to_owned());
-                tracing::error!(
+                tracing::warn!(
                     service = "influxdb", cluster = %influxdb, database = %name,
                     bytes = status.waiting, error = %why,
-                    "dropping points that could not be written before shutdown"
+                    "failed to write points before shutdown, retrying at the next startup"
                 );
             }
         }
@@ -456,7 +527,8 @@ mod tests {
                 async move || (StatusCode::BAD_REQUEST, format!(r#"{{"error": "{error}"}}"#));
             let router = Router::new().fallback(answer);
             tokio::spawn(async move { axum::serve(listener, router).await });
-            let writer = Writer::new(Arc::new(InfluxDbs::at(&url)), Handle::current());
+            let dir = tempfile::tempdir().expect("a directory");
+            let writer = Writer::new(Arc::new(InfluxDbs::at(&url)), dir.path(), Handle::current());
             let counters = Arc::<engine::WriteCounters>::default();
             let to = place();
             let lines = "cpu value=1\n".repeat(4);
@@ -472,9 +544,33 @@ mod tests {
     }
 
     #[tokio::test]
+    async fn a_request_that_is_never_answered_is_saved_with_those_behind_it() {
+        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.expect("a port");
+        let url = format!("http://{}", listener.local_addr().expect("bound"));
+        let dir = tempfile::tempdir().expect("a directory");
+        let writer = Writer::new(Arc::new(InfluxDbs::at(&url)), dir.path(), Handle::current());
+        let written = ["cpu value=1 1\n", "cpu value=2 2\n"];
+        for lines in written.map(str::to_owned) {
+            let counters = Arc::default();
+            let write = Write { node: "out".into(), to: place(), lines, points: 1, counters };
+            writer.write(&"t".into(), write);
+        }
+        let _unanswered = listener.accept().await.expect("the first request");
+        writer.save().await;
+
+        let lines = |item| match item {
+            Item::Lines { write, .. } => write.lines,
+            Item::Create(_) => panic!("no database was created"),
+        };
+        let saved: Vec<_> = SavedWrites::new(dir.path()).read().into_iter().map(lines).collect();
+        assert_eq!(saved, written);
+    }
+
+    #[tokio::test]
     async fn an_outage_queues_points_and_drops_the_oldest_beyond_the_limit() {
         let influxdbs = Arc::new(InfluxDbs::at("http://127.0.0.1:1"));
-        let writer = Writer::new(influxdbs, Handle::current());
+        let dir = tempfile::tempdir().expect("a directory");
+        let writer = Writer::new(influxdbs, dir.path(), Handle::current());
         let to = place();
         let counters = Arc::<engine::WriteCounters>::default();
         let size = max_waiting() / 8;

@@ -75,6 +75,9 @@ impl Runner {
             result = result.and(self.save_if_changed(id, is_refresh).await);
         }
         warn_if_unsaved(result);
+
+        // After a crash, the tasks won't produce the points from before these snapshots again.
+        self.context.cluster_writer.save().await;
     }
 
     /// Saves a task that was just edited. Until then, the disk has only the snapshot of the
