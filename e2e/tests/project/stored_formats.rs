@@ -59,6 +59,10 @@ const ROOTS: &[(Section, &str)] = &[
     (Section::Data, "engine::forgotten::ForgottenGroup"),
     (Section::Data, "platform::store::crashes::Content"),
     (Section::Data, "dataplane::output::deliver::crash_guard::Slot"),
+    // The file `unwritten-points.json`.
+    (Section::Data, "dataplane::influxdb::saved_writes::Content"),
+    // The marks of the last commits to the database and the journal.
+    (Section::Data, "platform::store::commit_mark::encode"),
 ];
 
 #[test]
