@@ -220,10 +220,11 @@ impl MemberHandle {
         self.post_look(look).await.map_err(|_| Gone)
     }
 
-    /// Like [`Self::look`], but also waits until the state that was read is durable.
+    /// Like [`Self::look`], but also waits until the state that was read is durable. While the disk
+    /// rejects writes, it returns the state that is in effect, because that is what users need to
+    /// see during an incident.
     ///
     /// # Errors
-    /// [`CommandError::Disk`] or [`CommandError::Unsaved`] if the disk rejects writes, and
     /// [`CommandError::Leaving`] if this member is shutting down.
     pub async fn look_durable<T: Send + 'static>(
         &self,
@@ -232,8 +233,10 @@ impl MemberHandle {
         // Read first: a read after the barrier could see newer events that are not durable yet.
         let to_error = |Gone| CommandError::Leaving("shutting down");
         let seen = self.look(look).await.map_err(to_error)?;
-        self.command(Command::Barrier).await?;
-        Ok(seen)
+        match self.command(Command::Barrier).await {
+            Ok(_) | Err(CommandError::Unsaved(_)) => Ok(seen),
+            Err(error) => Err(error),
+        }
     }
 
     /// Like [`Self::look`], for threads outside the async runtime.

@@ -3,12 +3,17 @@
 //!
 //! A failed write is retried forever. While writes fail or hang, the member and `/ready` report
 //! that, and the member accepts events only until [`MAX_PENDING`] is reached.
+//!
+//! There is one exception to the order. The journal has space reserved, and the database doesn't,
+//! so journal records are written even while earlier rows fail. Otherwise, one change on a full
+//! disk would keep all later alerts off the disk. Such records are not reported as committed until
+//! the rows are.
 
 mod compaction;
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::sync::mpsc::{Receiver, Sender, channel};
+use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
 use std::thread;
 use std::time::Duration;
 
@@ -34,6 +39,9 @@ const MAX_APPEND: usize = 16 << 20;
 
 /// Delay before retrying a failed write.
 const RETRY_DELAY: Duration = Duration::from_millis(200);
+
+/// How often the thread checks that the store's files are still in place.
+const CHECK_INTERVAL: Duration = Duration::from_secs(5);
 
 /// The writes of one round of the member, and the time at which the round ended.
 type Round = (Vec<(WriteNumber, Write)>, Duration);
@@ -66,9 +74,17 @@ impl Disk {
     ) -> (Self, Writer, Receiver<Round>) {
         let (batches, inbox) = channel();
         let (written, written_until) = watch::channel(Duration::ZERO);
-        let compaction = Compaction::default();
-        let writer =
-            Writer { store, member: member.clone(), health, written, compaction, rewriting: None };
+        let writer = Writer {
+            store,
+            member: member.clone(),
+            health,
+            written,
+            rows: UnsavedRows::default(),
+            received: WriteNumber::default(),
+            committed: WriteNumber::default(),
+            compaction: Compaction::default(),
+            rewriting: None,
+        };
         let sent_until = Duration::ZERO;
         (Self { waiting: Vec::new(), batches, member, sent_until, written_until }, writer, inbox)
     }
@@ -126,12 +142,29 @@ fn size_in_memory(write: &Write) -> usize {
     }
 }
 
+/// The rows that are not durable yet. Between batches, there are only some after an error.
+#[derive(Default)]
+struct UnsavedRows {
+    changes: Vec<Change>,
+    /// Their share of the pending bytes.
+    bytes: usize,
+    /// Why the last attempt failed. New rows then wait for the next attempt.
+    error: Option<String>,
+    /// The time of the next attempt. Without rows, it only checks the store's files.
+    next_attempt: Duration,
+}
+
 struct Writer {
     store: Arc<Store>,
     member: MemberHandle,
     health: Arc<DiskHealth>,
     /// See [`Disk::written_until`].
     written: watch::Sender<Duration>,
+    rows: UnsavedRows,
+    /// The latest write that has reached this thread.
+    received: WriteNumber,
+    /// All writes up to this one are durable.
+    committed: WriteNumber,
     compaction: Compaction,
     /// The segment whose live records the member is rewriting.
     rewriting: Option<(platform::store::journal::SegmentId, oneshot::Receiver<bool>)>,
@@ -141,60 +174,94 @@ impl Writer {
     fn run(mut self, inbox: &Receiver<Round>) {
         let health = self.health.clone();
         health.time(|| self.store.journal().prepare());
-        while let Ok((mut batch, mut until)) = inbox.recv() {
-            for (writes, end) in inbox.try_iter() {
-                batch.extend(writes);
-                until = end;
+        loop {
+            match inbox.recv_timeout(self.rows.next_attempt.saturating_sub(clock::elapsed())) {
+                Ok(round) => self.write_rounds(round, inbox),
+                Err(RecvTimeoutError::Timeout) => {}
+                Err(RecvTimeoutError::Disconnected) => return,
             }
-            let bytes = batch.iter().map(|(_, write)| size_in_memory(write)).sum();
-            let highest = batch.last().map(|(number, _)| *number).unwrap_or_default();
-            let commit = health.time(|| fault_injection::commit(&batch));
-            let report_written = || {
-                self.written.send_replace(until);
-            };
-            self.persist(batch, &report_written);
-            commit.durable();
-            self.member.load.writes.fetch_sub(bytes, Ordering::Relaxed);
-            self.member.tell(Input::Committed(highest));
-            health.time(|| self.store.journal().prepare());
+
+            if clock::elapsed() >= self.rows.next_attempt {
+                self.attempt_rows();
+                if self.committed < self.received {
+                    self.report_commit();
+                }
+            }
+        }
+    }
+
+    /// Writes a round, and all others that are waiting, as one batch.
+    fn write_rounds(&mut self, (mut batch, mut until): Round, inbox: &Receiver<Round>) {
+        for (writes, end) in inbox.try_iter() {
+            batch.extend(writes);
+            until = end;
+        }
+        self.received = batch.last().map_or(self.received, |(number, _)| *number);
+
+        let health = self.health.clone();
+        let commit = health.time(|| fault_injection::commit(&batch));
+        let written = self.written.clone();
+        self.persist(batch, &|| {
+            written.send_replace(until);
+        });
+        commit.durable();
+        self.report_commit();
+
+        health.time(|| self.store.journal().prepare());
+        // A rewrite can't complete while rows fail, and repeating it would fill the journal.
+        if self.rows.error.is_none() {
             health.time(|| self.compact());
         }
     }
 
-    /// Writes a batch in order and returns when all of it is durable. Calls `written` as soon as
-    /// all of it survives a crash of the process.
-    fn persist(&self, batch: Vec<(WriteNumber, Write)>, written: &dyn Fn()) {
-        let mut changes = Vec::new();
+    /// Tells the member which writes are durable. Even if there are no new ones, that makes it
+    /// notice the room for more events.
+    fn report_commit(&mut self) {
+        if self.rows.changes.is_empty() {
+            self.committed = self.received;
+        }
+        self.member.tell(Input::Committed(self.committed));
+    }
+
+    /// Writes a batch in order, and returns when all of it is durable, except for rows that fail.
+    /// Calls `written` as soon as that much survives a crash of the process.
+    fn persist(&mut self, batch: Vec<(WriteNumber, Write)>, written: &dyn Fn()) {
         let mut records = Vec::new();
         let mut bytes = 0;
+        let mut released = 0;
         for (_, write) in batch {
-            match write {
-                Write::Put(row, value) => {
-                    self.append(&mut records, &|| {});
-                    changes.push(Change::Put { table: row.table, key: row.key, value });
+            let size = size_in_memory(&write);
+            let change = match write {
+                Write::Put(row, value) => Change::Put { table: row.table, key: row.key, value },
+                Write::Delete(row) => Change::Delete { table: row.table, key: row.key },
+                Write::Journal(record) if record.len() > RECORD_LIMIT => {
+                    self.refuse(&record);
+                    released += size;
+                    continue;
                 }
-                Write::Delete(row) => {
-                    self.append(&mut records, &|| {});
-                    changes.push(Change::Delete { table: row.table, key: row.key });
-                }
-                Write::Journal(record) if record.len() > RECORD_LIMIT => self.refuse(&record),
                 Write::Journal(record) => {
-                    self.put(&mut changes);
+                    self.put();
                     if bytes + record.len() > MAX_APPEND {
                         self.append(&mut records, &|| {});
                         bytes = 0;
                     }
                     bytes += record.len();
                     records.push(record);
+                    released += size;
+                    continue;
                 }
-            }
+            };
+            self.append(&mut records, &|| {});
+            self.rows.changes.push(change);
+            self.rows.bytes += size;
         }
         if records.is_empty() {
-            self.put(&mut changes);
+            self.put();
             written();
         } else {
             self.append(&mut records, written);
         }
+        self.member.load.writes.fetch_sub(released, Ordering::Relaxed);
     }
 
     /// Counts and logs a record that is too large for the journal. Retrying it would block all
@@ -205,35 +272,53 @@ impl Writer {
         }
     }
 
+    /// Retries until the records are durable, and records failure and recovery.
     fn append(&self, records: &mut Vec<Vec<u8>>, written: &dyn Fn()) {
-        if records.is_empty() {
-            return;
-        }
-        self.until_done(|| {
+        while !records.is_empty() {
             let all = records.iter().map(|r| (RECORD_KIND, r.as_slice()));
-            self.store.journal().append_and_notify(all, written).map_err(|e| e.to_string())
-        });
-        records.clear();
-    }
-
-    fn put(&self, changes: &mut Vec<Change>) {
-        if changes.is_empty() {
-            return;
-        }
-        self.until_done(|| self.store.write(changes).map_err(|e| e.to_string()));
-        changes.clear();
-    }
-
-    /// Retries until the write succeeds, and records failure and recovery.
-    fn until_done<T>(&self, mut attempt: impl FnMut() -> Result<T, String>) -> T {
-        loop {
-            let result = self.health.time(&mut attempt);
-            self.health.set_error(result.as_ref().err().cloned());
-            match result {
-                Ok(value) => return value,
-                Err(_) => thread::sleep(RETRY_DELAY),
+            match self.health.time(|| self.store.journal().append_and_notify(all, written)) {
+                Ok(_) => {
+                    records.clear();
+                    self.health.set_error(self.rows.error.clone());
+                }
+                Err(error) => {
+                    let missing = self.health.time(|| self.store.check_files()).err();
+                    let why = missing.map_or_else(|| error.to_string(), |file| file.to_string());
+                    self.health.set_error(Some(why));
+                    thread::sleep(RETRY_DELAY);
+                }
             }
         }
+    }
+
+    /// Stores the new rows, unless they have to wait for the retry of earlier ones.
+    fn put(&mut self) {
+        if !self.rows.changes.is_empty() && self.rows.error.is_none() {
+            self.attempt_rows();
+        }
+    }
+
+    /// Checks the store's files and stores the unsaved rows, once. Records failure and recovery.
+    fn attempt_rows(&mut self) {
+        let result = self.health.time(|| {
+            self.store.check_files().map_err(|file| file.to_string())?;
+            if self.rows.changes.is_empty() {
+                return Ok(());
+            }
+            self.store.write(&self.rows.changes).map_err(|error| error.to_string())
+        });
+        match result {
+            Ok(()) => {
+                self.member.load.writes.fetch_sub(self.rows.bytes, Ordering::Relaxed);
+                let next_attempt = clock::elapsed() + CHECK_INTERVAL;
+                self.rows = UnsavedRows { next_attempt, ..UnsavedRows::default() };
+            }
+            Err(error) => {
+                self.rows.error = Some(error);
+                self.rows.next_attempt = clock::elapsed() + RETRY_DELAY;
+            }
+        }
+        self.health.set_error(self.rows.error.clone());
     }
 
     /// Has the member rewrite the live records of the oldest segment, then deletes the segment.
