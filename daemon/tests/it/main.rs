@@ -9,6 +9,7 @@ mod chronograf;
 mod cluster;
 mod cluster_keys;
 mod daemon;
+mod data_directory;
 mod deploy_paths;
 mod dry_runs;
 mod ending_alerts;

@@ -52,6 +52,7 @@ const CLONES: [&str; 1] = ["duplicate-id"];
 const CRASHES: [&str; 2] = ["member-crashed", "task-crashed"];
 pub(crate) const ROUTES: [&str; 2] = ["no-handler", "shared-id"];
 pub(crate) const RESTORED: [&str; 1] = ["restored"];
+pub(crate) const DAMAGED: [&str; 1] = ["damaged"];
 pub(crate) const MUTED: [&str; 1] = ["muted"];
 pub(crate) const LOGINS: [&str; 1] = ["logins"];
 pub(crate) const HOST: [&str; 4] = ["crash", "no-points", "clock", "disk"];
@@ -131,6 +132,7 @@ fn these_tests_cause_every_kind() {
         &RESTORED,
         &ROUTES,
         &MUTED,
+        &DAMAGED,
         &HOST,
     ]
     .concat();

@@ -16,6 +16,10 @@ use platform::store::{Change, Store, StoreError};
 use platform::system::clock;
 use rpc::{Call, ClusterState, Header, Reply, Request};
 
+/// The context of an error in a row or a journal record. The error says which of them it is.
+const UNREADABLE: &str =
+    "the data directory is damaged; see docs/operations-reference.md#corrupt-files";
+
 /// A member that is ready to run.
 pub(super) struct Restored {
     pub(super) member: Member,
@@ -73,7 +77,7 @@ pub(super) fn restore(
     let member_config = member_config(config, addresses.clone());
     let member =
         Member::new(member_config, identity, stored, Box::new(random), member_handle::now())
-            .context("the data directory cannot be read; restore it from a backup")?;
+            .context(UNREADABLE)?;
     let asks_seeds = member.readiness() == Readiness::Joining && !config.cluster.seeds.is_empty();
     anyhow::ensure!(
         !asks_seeds || !config.cluster.keys.is_empty(),

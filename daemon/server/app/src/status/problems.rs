@@ -18,6 +18,7 @@ mod observer;
 mod partitions;
 mod share;
 mod silent_databases;
+mod storage;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;

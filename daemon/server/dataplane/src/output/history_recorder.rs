@@ -6,6 +6,7 @@
 pub mod chronograf;
 mod files;
 pub mod incidents;
+mod lines;
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -17,10 +18,12 @@ use std::time::Duration;
 
 use files::Files;
 use incidents::{KeptValues, RecoveryCount};
+use lines::DamageLog;
 use notify::{
     Activity, AlertRecord, AlertUpdate, DeliveryRecord, DeliveryState, History, HistoryQuery,
 };
 use platform::config::Alert;
+use platform::store::damage::DamagedFile;
 use platform::system::{clock, panics};
 use serde::Serialize;
 use tokio::sync::{Mutex, oneshot};
@@ -44,6 +47,7 @@ pub struct Recorder {
     recoveries: parking_lot::Mutex<RecoveryCount>,
     /// Allows one query at a time, since each can keep a core busy.
     reading: Arc<Mutex<()>>,
+    damage: Arc<DamageLog>,
 }
 
 enum Job {
@@ -74,7 +78,15 @@ impl Recorder {
             .expect("a thread can be started at start-up");
         let limits = (config.history_size, config.history_time);
         let recoveries = parking_lot::Mutex::new(RecoveryCount::new());
-        Self { jobs, lost, dir, limits, recoveries, reading: Arc::default() }
+        Self {
+            jobs,
+            lost,
+            dir,
+            limits,
+            recoveries,
+            reading: Arc::default(),
+            damage: Arc::default(),
+        }
     }
 
     /// Queues an update, or drops it if the queue is full.
@@ -93,6 +105,11 @@ impl Recorder {
         self.lost.load(Ordering::Relaxed)
     }
 
+    /// The files in which queries have found damaged lines.
+    pub fn damage(&self) -> Vec<DamagedFile> {
+        self.damage.files()
+    }
+
     /// Returns when everything that was recorded before is written, or the disk takes too long.
     pub async fn flush(&self) {
         let (written, is_written) = oneshot::channel();
@@ -103,22 +120,24 @@ impl Recorder {
 
     /// Queries the records of this member, whose id is `me`.
     pub async fn read(&self, query: HistoryQuery, me: &str) -> History {
-        let mut history = self.read_files(move |dir| files::read(dir, &query)).await;
+        let mut history =
+            self.read_files(move |dir, damage| files::read(dir, &query, damage)).await;
         name_member(&mut history, me);
         history
     }
 
     async fn read_files<Found: Default + Send + 'static>(
         &self,
-        read: impl FnOnce(&Path) -> Found + Send + 'static,
+        read: impl FnOnce(&Path, &DamageLog) -> Found + Send + 'static,
     ) -> Found {
         self.flush().await;
         // The guard moves into the read, which continues even if the caller goes away.
         let turn = self.reading.clone().lock_owned().await;
         let dir = self.dir.clone();
+        let damage = self.damage.clone();
         let read = tokio::task::spawn_blocking(move || {
             let _turn = turn;
-            panics::catch(|| read(&dir)).unwrap_or_default()
+            panics::catch(|| read(&dir, &damage)).unwrap_or_default()
         });
         read.await.unwrap_or_default()
     }

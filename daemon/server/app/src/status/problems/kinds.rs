@@ -86,7 +86,7 @@ const fn kind(name: &'static str, delay: Duration, find: Find) -> ProblemKind {
 }
 
 /// All kinds, the worst first.
-pub(super) const KINDS: [ProblemKind; 41] = [
+pub(super) const KINDS: [ProblemKind; 42] = [
     kind(RESTORED, Duration::ZERO, restored),
     kind(RECEIVER, RETRY, receivers),
     kind(MUTED, Duration::ZERO, mutings),
@@ -95,7 +95,7 @@ pub(super) const KINDS: [ProblemKind; 41] = [
     kind("task-crashed", Duration::ZERO, crashed_tasks),
     kind(SECTION, Duration::ZERO, sections),
     kind("duplicate-id", Duration::ZERO, super::members::duplicate_id),
-    kind("disk", Duration::ZERO, disk),
+    kind("disk", Duration::ZERO, super::storage::disk),
     kind("influxdb", RETRY, influxdbs),
     kind("subscription", Duration::ZERO, subscriptions),
     kind("polling", POLL_RETRY, failing_polls),
@@ -107,6 +107,7 @@ pub(super) const KINDS: [ProblemKind; 41] = [
     kind("task-definition", Duration::ZERO, definitions),
     kind("task-missing", RESTART, missing_tasks),
     kind("lost", Duration::ZERO, losses),
+    kind("damaged", Duration::ZERO, super::storage::damaged_files),
     kind("invalid-lines", Duration::ZERO, invalid_lines),
     kind("cpu", Duration::ZERO, cpu),
     kind("no-handler", RETRY, unrouted_alerts),
@@ -267,12 +268,6 @@ fn sections(seen: &Observation<'_>) -> Vec<Symptom> {
         symptom(subject, format!("{subject}: {}", finding.text), &finding.remedy)
     });
     tasks.map(finding_symptom).chain(handlers).collect()
-}
-
-fn disk(seen: &Observation<'_>) -> Vec<Symptom> {
-    let remedy = "free up space or repair the volume; the member then recovers automatically";
-    let found = |why| symptom("disk", format!("cannot write to disk: {why}"), remedy);
-    seen.app.disk_trouble().map(found).into_iter().collect()
 }
 
 fn influxdbs(seen: &Observation<'_>) -> Vec<Symptom> {

@@ -2,8 +2,8 @@
 //! The oldest file is deleted when the total size or its age exceeds the limit.
 
 use std::fs::{File, OpenOptions};
-use std::io::{self, BufRead as _, BufReader, Write as _};
-use std::os::unix::fs::OpenOptionsExt as _;
+use std::io::{self, Write as _};
+use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -11,6 +11,8 @@ use model::Time;
 use notify::{History, HistoryQuery};
 use platform::store::{FILE_MODE, create_dir};
 use serde::de::DeserializeOwned;
+
+use super::lines::{DamageLog, Lines};
 
 /// The size and time limits are divided among this many files.
 const PARTS: u32 = 16;
@@ -64,7 +66,9 @@ impl Files {
         let has_room = |current: &Current| {
             current.size + size <= part && now.since(current.began).to_std() <= time
         };
-        let current = match self.current.take().filter(has_room) {
+        // Writes to a deleted file would succeed, but no query would find them.
+        let exists = |current: &Current| current.file.metadata().is_ok_and(|file| file.nlink() > 0);
+        let current = match self.current.take().filter(has_room).filter(exists) {
             Some(current) => current,
             None => self.begin(now)?,
         };
@@ -120,29 +124,29 @@ fn find(dir: &Path) -> io::Result<Vec<HistoryFile>> {
 }
 
 /// Returns the alerts that match the query.
-pub(super) fn read(dir: &Path, query: &HistoryQuery) -> History {
+pub(super) fn read(dir: &Path, query: &HistoryQuery, damage: &DamageLog) -> History {
     // JSON does not escape these parts of the id.
     let words = query.selector.alert.split(|c: char| !c.is_ascii_alphanumeric());
     let words: Vec<_> = words.map(str::to_owned).collect();
-    History::collect(query, parse(dir, query.since, &words))
+    History::collect(query, parse(dir, query.since, &words, damage))
 }
 
-/// The lines that contain all words, starting with the file that was written at `since`. Skips
-/// unreadable lines and files.
+/// The lines that contain all words, starting with the file that was written at `since`. Unreadable
+/// lines and files are noted in `damage`.
 pub(super) fn parse<'a, Line: DeserializeOwned>(
     dir: &Path,
     since: Time,
     words: &'a [String],
+    damage: &'a DamageLog,
 ) -> impl Iterator<Item = Line> + use<'a, Line> {
     let files = find(dir).unwrap_or_default();
     // Earlier files hold only older records.
     let first = files.iter().rposition(|file| file.began <= since).unwrap_or(0);
-    let files = files.into_iter().skip(first).filter_map(|file| File::open(file.path).ok());
-    let lines = files.flat_map(|file| BufReader::new(file).split(b'\n').map_while(Result::ok));
-    let lines = lines.filter_map(|line| String::from_utf8(line).ok());
-    // Parsing is slow, so first look for the words.
-    let lines = lines.filter(|line| words.iter().all(|word| line.contains(word)));
-    lines.filter_map(|line| serde_json::from_str(&line).ok())
+    let count = files.len();
+    files.into_iter().enumerate().skip(first).flat_map(move |(index, file)| {
+        let mut lines = Lines::open(file.path, index + 1 == count, damage);
+        std::iter::from_fn(move || lines.next_with(words))
+    })
 }
 
 /// The time since which files with these limits have lost no line. `None` if they are disabled.
@@ -181,7 +185,7 @@ mod tests {
         let since = at(since);
         let until = Time(i64::MAX);
         let query = HistoryQuery { since, until, limit: 10_000, ..HistoryQuery::default() };
-        let history = read(dir, &query).history;
+        let history = read(dir, &query, &DamageLog::default()).history;
         history.into_iter().map(|record| record.time.0 / 1_000_000_000).collect()
     }
 
@@ -221,6 +225,17 @@ mod tests {
         write(&line(4), at(5));
         std::fs::write(dir.path().join("notes"), "x").expect("written");
         assert_eq!(found(dir.path(), 0), [1, 2, 4]);
+    }
+
+    #[test]
+    fn records_are_kept_after_the_directory_was_deleted() {
+        let dir = tempfile::tempdir().expect("a directory");
+        let dir = dir.path().join("history");
+        let mut files = Files::new(dir.clone(), 1 << 20, HOUR);
+        files.write(&line(1), at(1)).expect("written");
+        std::fs::remove_dir_all(&dir).expect("deleted");
+        files.write(&line(2), at(2)).expect("written");
+        assert_eq!(found(&dir, 0), [2]);
     }
 
     #[test]

@@ -12,6 +12,7 @@ use platform::system::clock;
 use serde::{Deserialize, Serialize};
 
 use super::files::{self, Files};
+use super::lines::DamageLog;
 use super::{Job, Recorder};
 
 const ACTIVITIES: &str = "activities";
@@ -96,8 +97,8 @@ impl Recorder {
     /// Queries the records of this member, whose id is `me`.
     pub async fn read_incidents(&self, query: IncidentQuery, me: &str) -> IncidentRecords {
         let (size, time) = self.limits;
-        let read = move |dir: &Path| IncidentRecords {
-            records: query.collect(files::parse(dir, query.since, &query.words())),
+        let read = move |dir: &Path, damage: &DamageLog| IncidentRecords {
+            records: query.collect(files::parse(dir, query.since, &query.words(), damage)),
             complete_since: files::complete_since(dir, size, time, clock::now()),
         };
         let mut found = self.read_files(read).await;
@@ -106,13 +107,13 @@ impl Recorder {
     }
 
     pub async fn read_details(&self, query: ActivityQuery) -> IncidentDetails {
-        self.read_files(move |dir| read_details(dir, &query)).await
+        self.read_files(move |dir, damage| read_details(dir, &query, damage)).await
     }
 }
 
-fn read_details(dir: &Path, query: &ActivityQuery) -> IncidentDetails {
+fn read_details(dir: &Path, query: &ActivityQuery, damage: &DamageLog) -> IncidentDetails {
     let since = query.since();
-    let activities = files::parse(&dir.join(ACTIVITIES), since, &[]);
+    let activities = files::parse(&dir.join(ACTIVITIES), since, &[], damage);
     let activities = activities.filter(|activity| query.matches(activity));
 
     let words = query.id.split(|c: char| !c.is_ascii_alphanumeric());
@@ -123,7 +124,7 @@ fn read_details(dir: &Path, query: &ActivityQuery) -> IncidentDetails {
             && *id == query.id
             && firsts.any(|(time, _)| query.events.contains(time))
     };
-    let values = files::parse(&dir.join(VALUES), since, &words).find(is_wanted);
+    let values = files::parse(&dir.join(VALUES), since, &words, damage).find(is_wanted);
     IncidentDetails {
         activities: activities.take(MAX_ACTIVITIES).collect(),
         values: values.map(|kept| kept.values),
