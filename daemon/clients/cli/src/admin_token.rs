@@ -68,8 +68,13 @@ fn local_token(
     }
     let hint = "run as the same user as kapacitord, pass its configuration file with -config, or \
                 set KAPACITOR_ADMIN_TOKEN";
-    let text = file::read_at_most(&path, FILE_LIMIT).map_err(|why| format!("{why} ({hint})"))?;
-    parse(&text).ok_or_else(|| format!("{name} does not contain a valid token"))
+    let bytes = file::read_bytes(&path, FILE_LIMIT).map_err(|why| format!("{why} ({hint})"))?;
+    str::from_utf8(&bytes).ok().and_then(parse).ok_or_else(|| {
+        format!(
+            "{name} does not contain a valid token: remove the file, and restart the member to \
+             generate a new one"
+        )
+    })
 }
 
 /// A member creates its token at its first start, which a script may have begun just before this
@@ -225,8 +230,14 @@ mod tests {
         assert_eq!(token_for("http://127.0.0.1:9092"), Ok("sesame".to_owned()));
         let foreign = token_for("http://192.0.2.1:9092").expect_err("another host");
         assert!(foreign.contains("not this host"), "{foreign}");
-        fs::write(dir.path().join(TOKEN_FILE), " \n").expect("written");
-        assert!(token_for("http://127.0.0.1:9092").expect_err("empty").contains("valid token"));
+        for content in [&b" \n"[..], b"ses\xffame", &[0; 44]] {
+            fs::write(dir.path().join(TOKEN_FILE), content).expect("written");
+            let damaged = token_for("http://127.0.0.1:9092").expect_err("damaged");
+            assert!(
+                damaged.contains("admin.token does not contain a valid token: remove"),
+                "{damaged}"
+            );
+        }
     }
 
     #[test]

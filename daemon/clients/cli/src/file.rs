@@ -18,14 +18,19 @@ pub(crate) fn read(name: &str) -> Result<String, String> {
 }
 
 pub(crate) fn read_at_most(path: &Path, limit: u64) -> Result<String, String> {
+    String::from_utf8(read_bytes(path, limit)?)
+        .map_err(|_| format!("open {}: the file is not valid UTF-8", path.display()))
+}
+
+pub(crate) fn read_bytes(path: &Path, limit: u64) -> Result<Vec<u8>, String> {
     let fail = |error| format!("open {}: {}", path.display(), plain(&error));
     let size = fs::metadata(path).map_err(fail)?.len();
     if size > limit {
         return Err(format!("{} is too large: {size} bytes, limit {limit}", path.display()));
     }
-    let text = fs::read_to_string(path).map_err(fail)?;
+    let bytes = fs::read(path).map_err(fail)?;
     // Notepad and PowerShell start a file with a byte order mark.
-    Ok(text.strip_prefix('\u{feff}').map(str::to_owned).unwrap_or(text))
+    Ok(bytes.strip_prefix("\u{feff}".as_bytes()).map(<[u8]>::to_vec).unwrap_or(bytes))
 }
 
 /// Refuses a file that has another extension once links are followed. A test file may come from a
