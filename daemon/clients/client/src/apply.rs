@@ -73,8 +73,8 @@ impl Client {
     /// Applies a folder of definitions. A dry run only reports the differences.
     ///
     /// # Errors
-    /// Status 400, with one line for each invalid file; then nothing has changed. After status 500,
-    /// some changes may have been made. See also the [errors of any request](Self#errors).
+    /// Status 400, with one line for each invalid file; then nothing has changed. After any error,
+    /// either all changes were made or none. See also the [errors of any request](Self#errors).
     pub async fn apply(&self, request: &ApplyRequest, dry_run: bool) -> Result<Applied, Error> {
         let query = [("dry-run", if dry_run { "true" } else { "false" })];
         self.call(Method::POST, &["apply"], &query, Some(json!(request))).await?.decode()

@@ -104,6 +104,9 @@ pub struct MemberCheck {
     /// Names of its cluster keys.
     #[serde(default)]
     pub key_names: BTreeSet<String>,
+    /// True if it uses the key that the cluster generated, because none is configured.
+    #[serde(default)]
+    pub generated_key: bool,
     #[serde(default)]
     pub ports: Vec<PortCheck>,
     /// `[cluster] share-definitions`
@@ -122,6 +125,7 @@ pub struct PortCheck {
     pub address: String,
     /// `name`: the host does not resolve. `port`: the port is closed, or belongs to something else.
     /// `key`: the member has another cluster key.
+    /// `replaced`: a member with another ID, which is in no cluster, has the address.
     /// `udp`: TCP works, but the member's UDP packets do not arrive.
     pub problem: Option<String>,
     pub error: Option<String>,

@@ -13,7 +13,8 @@ use rpc::{Answer, Header, RegisterKey, Request, TaskProgress};
 use serde::{Deserialize, Serialize};
 
 use crate::config::NewCluster;
-use crate::persist::WriteNumber;
+use crate::persist::{Write, WriteNumber};
+use crate::registers::RegisterWrite;
 
 /// The time of an input, on both of the daemon's clocks.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -262,13 +263,18 @@ pub enum Unanswered {
     Silent(String),
     /// The RPC port belongs to a member with another cluster key.
     WrongKey(String),
+    /// The RPC port belongs to another member, which is in no cluster.
+    Replaced(String),
     Failed(String),
 }
 
 impl Unanswered {
     pub fn why(self) -> String {
-        let (Self::Refused(why) | Self::Silent(why) | Self::WrongKey(why) | Self::Failed(why)) =
-            self;
+        let (Self::Refused(why)
+        | Self::Silent(why)
+        | Self::WrongKey(why)
+        | Self::Replaced(why)
+        | Self::Failed(why)) = self;
         why
     }
 }
@@ -292,6 +298,12 @@ pub enum Command {
     /// Shares tasks, templates, silences or settings with all members. Values are JSON; `None`
     /// deletes.
     Share(Vec<(RegisterKey, Option<Str>)>),
+    /// Saves registers and the daemon's own `rows` in one transaction, or nothing if a register is
+    /// refused. The registers have no effect until they are activated, which must also follow
+    /// [`crate::CommandError::Unsaved`].
+    Stage { registers: Vec<RegisterWrite>, rows: Vec<Write> },
+    /// Puts staged registers into effect on all members. Other keys are ignored.
+    Activate(Vec<RegisterKey>),
     /// Completes once all earlier writes are durable, so that a GET never shows unsaved data.
     Barrier,
 }

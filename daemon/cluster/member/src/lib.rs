@@ -38,7 +38,7 @@ pub use input::{
 };
 pub use instant::Instant;
 pub use limits::Limits;
-pub use member::{DuplicateId, Member, Placement};
+pub use member::{DuplicateId, FormerPeers, Member, Placement};
 pub use output::{Done, LogLine, Output, Severity};
 pub use persist::{
     Damaged, StoreKey, TABLES, Write, WriteNumber, adopt_backup, peer_digests, stored_boot,

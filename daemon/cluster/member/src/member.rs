@@ -12,17 +12,18 @@ mod peers;
 mod periodic;
 mod placement;
 mod pump;
+mod staging;
 mod start;
 mod sync;
 mod tasks;
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use gossip::{Gossip, Key, KeyRing};
 use model::MemberId;
 use rand::rngs::StdRng;
-use rpc::Digests;
+use rpc::{Digests, RegisterKey};
 
 use crate::config::Config;
 use crate::counters::Counters;
@@ -34,8 +35,8 @@ use crate::registers::Registers;
 use crate::stall::StallDetector;
 use calls::Calls;
 use durability_gate::Gate;
-pub use membership::DuplicateId;
 use membership::Membership;
+pub use membership::{DuplicateId, FormerPeers};
 use peers::Peer;
 use periodic::Periodic;
 pub use placement::Placement;
@@ -61,6 +62,8 @@ pub struct Member {
     /// updated.
     view_changed: bool,
     registers: Registers,
+    /// The registers that have been saved, but are not in effect yet.
+    staged: BTreeSet<RegisterKey>,
     events: Events,
     /// Counts the changes to the local tasks.
     tasks_version: u64,
@@ -93,7 +96,7 @@ impl Member {
             Input::Acknowledged { token, outcome } => {
                 self.events.acknowledgement_ended(token, &outcome);
             }
-            Input::Datagram { from, bytes } => self.gossip.handle_datagram(now, from, &bytes),
+            Input::Datagram { from, bytes } => self.handle_datagram(from, &bytes),
             Input::GossipSync { id, from, bytes } => {
                 let reply = self.gossip.handle_sync(now, from, &bytes);
                 self.outputs.extend(reply.map(|bytes| Output::GossipSyncReply { id, bytes }));

@@ -28,6 +28,8 @@ pub(crate) const REGISTERS: &str = "specs";
 pub struct WriteNumber(pub u64);
 
 /// A write to the definitions store or the journal. The bytes are opaque to the daemon.
+///
+/// Consecutive writes of rows that result from one input must be stored in one transaction.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Write {
     Put(StoreKey, Vec<u8>),
@@ -58,7 +60,7 @@ impl Write {
 /// The address of a row in the definitions store.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct StoreKey {
-    /// One of [`TABLES`].
+    /// One of [`TABLES`], except in the rows of [`crate::Command::Stage`].
     pub table: &'static str,
     pub key: Vec<u8>,
 }

@@ -10,6 +10,7 @@
 //! members have it. Members drop it at different times, so an expired tombstone is left out of the
 //! digest. Otherwise syncs would bring it back.
 
+mod room;
 mod tombstones;
 
 #[cfg(test)]
@@ -23,15 +24,20 @@ use rpc::{PastWrite, RegisterKey, RegisterState, RowKey, Stamp};
 use xxhash_rust::xxh3::{xxh3_64, xxh3_128};
 
 use crate::input::{HandlerFile, SeenFile};
+pub use room::{Pool, RegisterWrite};
+use room::{Pools, Usage};
 use tombstones::{Age, Horizons};
 
 /// The number of writes remembered per key. It limits how far back a concurrent edit is detected.
 const MAX_PAST_WRITES: usize = 16;
-/// Maximum number of keys, including tombstones that are not archived.
+/// Maximum number of keys in a [`Pool`], including tombstones that are not archived.
 pub const MAX_KEYS: usize = 200_000;
 pub const MAX_VALUE_BYTES: usize = 1 << 20;
-/// Maximum size of all names and values together. A new member receives them in one call.
+/// Maximum size of all names and values in a [`Pool`]. A new member receives the definitions in one
+/// call.
 pub const MAX_BYTES: usize = 12 << 20;
+/// That call also has the other pools, if all of them together are no larger than this.
+const MAX_JOIN_BYTES: usize = 14 << 20;
 /// Maximum length of a name, including its topic.
 pub const MAX_NAME_BYTES: usize = 1 << 10;
 /// Higher versions are refused, as no real cluster writes that often.
@@ -51,12 +57,10 @@ pub struct Conflict {
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum RegisterError {
-    #[error(
-        "too many definitions: the limit is {MAX_KEYS}, including those deleted in the last day"
-    )]
-    Full,
-    #[error("the shared definitions are too large: the total size limit is {MAX_BYTES} bytes")]
-    TooMuch,
+    #[error("too many {0}: the limit is {MAX_KEYS}, including those deleted in the last day")]
+    Full(Pool),
+    #[error("the {0} are too large: the total size limit is {MAX_BYTES} bytes")]
+    TooMuch(Pool),
     #[error("the definition is too large: {0} bytes, the limit is {MAX_VALUE_BYTES}")]
     TooLarge(usize),
     #[error("the name is too long: {0} bytes, the limit is {MAX_NAME_BYTES}")]
@@ -108,26 +112,22 @@ impl Slot {
 struct Totals {
     /// XOR of the slots' digests.
     digest: u64,
-    /// The number of keys that count towards [`MAX_KEYS`].
-    keys: usize,
-    /// The size of their names and values.
-    bytes: usize,
+    /// The room that the slots take. Archived tombstones take none.
+    pools: Pools,
 }
 
 impl Totals {
     fn add(&mut self, key: &RegisterKey, slot: &Slot) {
         self.digest ^= slot.digest();
         if slot.age != Age::Archived {
-            self.keys += 1;
-            self.bytes += size(key, &slot.state);
+            self.pools.add(key, Usage::of(key, slot.state.value.as_ref()));
         }
     }
 
     fn subtract(&mut self, key: &RegisterKey, slot: &Slot) {
         self.digest ^= slot.digest();
         if slot.age != Age::Archived {
-            self.keys -= 1;
-            self.bytes -= size(key, &slot.state);
+            self.pools.subtract(key, Usage::of(key, slot.state.value.as_ref()));
         }
     }
 }
@@ -180,8 +180,12 @@ impl Registers {
         self.slots.iter().map(|(key, slot)| (key, &slot.state))
     }
 
-    pub(crate) fn to_vec(&self) -> Vec<(RegisterKey, RegisterState)> {
-        self.iter().map(|(key, state)| (key.clone(), state.clone())).collect()
+    /// The registers that a new member receives when it joins. If the silences and acknowledgements
+    /// don't fit into that call, its first sync brings them.
+    pub(crate) fn for_new_member(&self) -> Vec<(RegisterKey, RegisterState)> {
+        let all_fit = self.totals.pools.total_bytes() <= MAX_JOIN_BYTES;
+        let sent = self.iter().filter(|(key, _)| all_fit || Pool::of(key) == Pool::Definitions);
+        sent.map(|(key, state)| (key.clone(), state.clone())).collect()
     }
 
     /// The JSON of all handlers, ordered by topic and id.
@@ -247,23 +251,43 @@ impl Registers {
         value: Option<Str>,
         file: Option<u64>,
     ) -> Result<Stamp, RegisterError> {
-        let name = key.to_string().len();
-        if name > MAX_NAME_BYTES {
-            return Err(RegisterError::LongName(name));
+        let mut pools = self.totals.pools;
+        self.take_room(&mut pools, &key, value.as_ref())?;
+        check_version(self.highest + 1)?;
+        Ok(self.write_checked(wall, key, value, file))
+    }
+
+    /// Makes all writes or none, and returns the keys that were written.
+    pub(crate) fn write_all(
+        &mut self,
+        wall: Time,
+        writes: &[RegisterWrite],
+    ) -> Result<Vec<RegisterKey>, RegisterError> {
+        if let Some((_, error)) = self.refusals(writes).into_iter().next() {
+            return Err(error);
         }
+        let writes = self.effective(writes);
+        check_version(self.highest + writes.len() as u64)?;
+        for (key, value) in &writes {
+            self.write_checked(wall, key.clone(), value.clone(), None);
+        }
+        Ok(writes.into_iter().map(|(key, _)| key.clone()).collect())
+    }
+
+    fn write_checked(
+        &mut self,
+        wall: Time,
+        key: RegisterKey,
+        value: Option<Str>,
+        file: Option<u64>,
+    ) -> Stamp {
         let stamp = Stamp { version: self.highest + 1, member: self.me };
         let mut past_writes =
             self.state(&key).map(|old| old.past_writes.clone()).unwrap_or_default();
         remember(&mut past_writes, PastWrite { stamp, file, value: value_hash(value.as_ref()) });
         let state = RegisterState { stamp, value, written: wall.0, past_writes, lost: None };
-        self.check_limits(&key, &state)?;
-        let before = self.state(&key).map_or(0, |old| size(&key, old));
-        let after = size(&key, &state);
-        if after > before && self.totals.bytes + (after - before) > MAX_BYTES {
-            return Err(RegisterError::TooMuch);
-        }
         self.put(key, state, None);
-        Ok(stamp)
+        stamp
     }
 
     /// Merges a peer's state. An equal or already known state changes nothing.
@@ -302,16 +326,16 @@ impl Registers {
         self.put(key, state, None);
     }
 
+    /// Checks a peer's state. It is accepted beyond [`MAX_BYTES`], so that members agree.
     fn check_limits(&self, key: &RegisterKey, state: &RegisterState) -> Result<(), RegisterError> {
         let bytes = state.value.as_ref().map_or(0, |value| value.len());
+        let pool = Pool::of(key);
         if bytes > MAX_VALUE_BYTES {
             Err(RegisterError::TooLarge(bytes))
-        } else if state.stamp.version > MAX_VERSION {
-            Err(RegisterError::Version(state.stamp.version))
-        } else if self.totals.keys >= MAX_KEYS && !self.slots.contains_key(key) {
-            Err(RegisterError::Full)
+        } else if self.totals.pools.keys(pool) >= MAX_KEYS && !self.slots.contains_key(key) {
+            Err(RegisterError::Full(pool))
         } else {
-            Ok(())
+            check_version(state.stamp.version)
         }
     }
 
@@ -402,8 +426,12 @@ pub(crate) fn row_key(key: &RegisterKey) -> RowKey {
 }
 
 /// The share of [`MAX_BYTES`] that a register uses.
-fn size(key: &RegisterKey, state: &RegisterState) -> usize {
-    key.to_string().len() + state.value.as_ref().map_or(0, |value| value.len())
+fn size(key: &RegisterKey, value: Option<&Str>) -> usize {
+    key.to_string().len() + value.map_or(0, |value| value.len())
+}
+
+fn check_version(version: u64) -> Result<(), RegisterError> {
+    if version > MAX_VERSION { Err(RegisterError::Version(version)) } else { Ok(()) }
 }
 
 /// Hashes the fields that all releases know. It encodes only tuples, because their bytes never

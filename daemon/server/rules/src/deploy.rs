@@ -17,4 +17,4 @@ pub mod restore_backup;
 pub mod task;
 pub mod template;
 
-pub use self::plan::DeployError;
+pub use crate::tasks::commit::DeployError;

@@ -23,6 +23,9 @@ const OPEN_API: &str = "start the member, or open the API port (9092, TCP) and c
 const FIX_NAME: &str = "give that member a `hostname` or `advertise-address` that every member \
                         can resolve";
 const SAME_KEYS: &str = "use the same [cluster] keys and keys-file on all members";
+const INVITE: &str = "if the member has lost its data directory, run `kapacitorctl member invite` \
+                      on it, then run the printed `kapacitorctl member add` command on another \
+                      member; otherwise use the same [cluster] keys and keys-file on all members";
 
 pub(crate) const COMMAND: Command = Command {
     name: "doctor",
@@ -80,14 +83,16 @@ async fn run(call: Call) -> CommandResult {
 
     let mut findings = Vec::new();
     for (member, error) in unchecked {
-        if is_silent(member, &checked) {
+        let finding = replaced(member, &checked)
+            .or_else(|| is_silent(member, &checked).then(|| not_responding(member, &error)));
+        if let Some(finding) = finding {
             // One finding replaces all symptoms.
             let subject = format!("member {}", member.api_address);
             problems.retain(|problem| problem.kind != "member-away" || problem.subject != subject);
             for Checked { check, .. } in &mut checked {
                 check.ports.retain(|port| port.member != member.id);
             }
-            findings.push(not_responding(member, &error));
+            findings.push(finding);
         } else {
             findings.push(not_checked(member, &error));
         }
@@ -128,6 +133,21 @@ async fn run(call: Call) -> CommandResult {
 
 fn reported(Problem { text, remedy, since, members, .. }: Problem) -> Finding {
     Finding::new(format!("{text} (on {}, since {since})", members.join(", ")), remedy)
+}
+
+/// The finding for a member that has restarted with an empty data directory.
+fn replaced(member: &Member, checked: &[Checked]) -> Option<Finding> {
+    let mut all = checked.iter().flat_map(|checked| &checked.check.ports);
+    let PortCheck { address, .. } =
+        all.find(|port| port.member == member.id && port.problem.as_deref() == Some("replaced"))?;
+    Some(Finding::new(
+        format!(
+            "member {} has restarted with a new ID and without its data, so it's no longer in the \
+             cluster",
+            member.api_address
+        ),
+        format!("add it again: kapacitorctl member add {address}"),
+    ))
 }
 
 /// True if others have probed this member, and none got an answer. The gossip port does not count:
@@ -175,6 +195,7 @@ fn ports(cluster: &Cluster, checked: &[Checked]) -> Vec<Finding> {
     let is_locked_out = |from, to| {
         all.clone().any(|(id, port)| (id, port.member) == (from, to) && is_wrong_key(port))
     };
+    let has_generated_key = checked.iter().any(|checked| checked.check.generated_key);
     let mut found_by: BTreeMap<(String, &str), Vec<String>> = BTreeMap::new();
     for (from, port) in all.clone() {
         let PortCheck { member, address, service, status, .. } = port;
@@ -190,6 +211,7 @@ fn ports(cluster: &Cluster, checked: &[Checked]) -> Vec<Finding> {
             (None, _) => continue,
             (Some("name"), _) => (cannot("resolve"), FIX_NAME),
             (Some("udp"), _) => (cannot("receive UDP from"), OPEN_UDP),
+            _ if is_wrong_key(port) && has_generated_key => (cannot("reach"), INVITE),
             _ if is_wrong_key(port) => (cannot("reach"), SAME_KEYS),
             (_, "gossip") => (cannot("reach"), OPEN_GOSSIP),
             (_, "rpc") => (cannot("reach"), OPEN_RPC),

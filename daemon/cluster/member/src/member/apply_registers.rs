@@ -105,7 +105,7 @@ impl Member {
         }
     }
 
-    fn persist_register(&mut self, key: &RegisterKey) {
+    pub(super) fn persist_register(&mut self, key: &RegisterKey) {
         self.persist(match self.registers.state(key) {
             Some(state) => Write::Put(StoreKey::register(key), encode(&(key, state))),
             None => Write::Delete(StoreKey::register(key)),
@@ -114,6 +114,7 @@ impl Member {
 
     /// Puts the current value of `key` into effect.
     pub(super) fn apply_register(&mut self, key: &RegisterKey) {
+        self.staged.remove(key);
         let value = self.registers.value(key).cloned();
         let result = match key {
             RegisterKey::Handler { topic, id } => {

@@ -26,6 +26,10 @@ impl Member {
                 self.complete(ticket, Ok(Done::Ok));
                 return;
             }
+            (Command::Activate(keys), _) => {
+                self.activate(&keys);
+                Ok(Done::Ok)
+            }
             (_, Some(why)) => {
                 let result = Err(CommandError::Disk(why.clone()));
                 self.outputs.push_back(Output::Completed { ticket, result });
@@ -33,6 +37,11 @@ impl Member {
             }
             (command @ (Command::AddMember { .. } | Command::RemoveMember { .. }), _) => {
                 self.change_members(ticket, command);
+                return;
+            }
+            (Command::Stage { registers, rows }, _) => {
+                let result = self.stage(&registers, rows);
+                self.complete(ticket, result);
                 return;
             }
             _ if !self.membership.accepts_edits() => Err(self.membership.leaving_error()),

@@ -63,8 +63,9 @@ impl Member {
         self.membership.identity.is_unconfirmed()
     }
 
-    /// True if it was removed, and since then has neither been added nor been put to use by itself.
-    /// Points that are meant for a cluster would be lost here.
+    /// True if it was removed, and since then has neither been added nor been put to use by itself,
+    /// or if it [is emptied](Self::is_emptied). Points that are meant for a cluster would be lost
+    /// here.
     ///
     /// A removal drops all shared tasks, so any that it has now were defined on purpose. Tasks from
     /// a load directory prove nothing. Unless it `shares_definitions`, it cannot tell them apart.
@@ -78,7 +79,7 @@ impl Member {
             }
         };
         let is_used = || self.readiness() != Readiness::Joining && has_task();
-        self.membership.is_removed() || (has_left && !is_used())
+        self.membership.is_removed() || (has_left && !is_used()) || self.is_emptied()
     }
 
     /// True if it has started from a backup, and has not been added to a cluster since.
@@ -316,7 +317,7 @@ impl Member {
             cluster: self.cluster(),
             member: self.id,
             release: self.config.release.clone(),
-            ready,
+            ready: ready && !self.is_emptied(),
             now: self.now.wall,
             members: members.collect(),
             conflicts: self.registers.conflicts().take(MAX_CONFLICTS).collect(),

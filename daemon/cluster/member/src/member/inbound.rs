@@ -1,4 +1,6 @@
-//! Incoming calls: authorization and dispatch.
+//! Incoming calls and packets: authorization and dispatch.
+
+use std::net::SocketAddr;
 
 use rpc::{Answer, ClusterState, Frame, Header, HelloReply, Refusal, Reply, Request};
 
@@ -7,7 +9,20 @@ use crate::input::InboundId;
 use crate::output::Output;
 
 impl Member {
+    pub(super) fn handle_datagram(&mut self, from: SocketAddr, bytes: &[u8]) {
+        let undecrypted = self.gossip.counters().dropped_key;
+        self.gossip.handle_datagram(self.now.elapsed, from, bytes);
+        if self.gossip.counters().dropped_key > undecrypted {
+            self.membership.stray_traffic.gossip = Some(self.now.elapsed);
+        }
+    }
+
     pub(super) fn handle_request(&mut self, id: InboundId, header: &Header, request: Request) {
+        // Members ping a silent peer with this call. Some others also go to a removed member.
+        if matches!(request, Request::Sync { .. }) && header.to.is_some_and(|to| to != self.id) {
+            self.membership.stray_traffic.call = Some(self.now.elapsed);
+        }
+
         // These responses promise nothing about the disk. The sender of a frame keeps its events
         // until they are done.
         let is_immediate = match &request {

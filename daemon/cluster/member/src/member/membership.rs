@@ -8,9 +8,11 @@
 //! | `roster.rs` | exchanging roster entries; this member's identity on disk |
 //! | `direct_probe.rs` | fast detection of dead members |
 //! | `duplicates.rs` | noticing that another process has this member's ID |
+//! | `former_peers.rs` | noticing that this member has lost its data, and with it its cluster |
 
 mod direct_probe;
 mod duplicates;
+mod former_peers;
 mod join;
 mod phase;
 mod remove;
@@ -32,6 +34,8 @@ use crate::persist::{IdentityRow, WriteNumber};
 use crate::view::Readiness;
 pub use duplicates::DuplicateId;
 use duplicates::Duplicates;
+pub use former_peers::FormerPeers;
+use former_peers::StrayTraffic;
 use join::Add;
 use phase::{Cutoff, Phase};
 
@@ -62,6 +66,7 @@ pub(super) struct Membership {
     /// This member's previous RPC address, if it has changed. Another member may be there now.
     former_address: Option<Str>,
     pub(super) duplicates: Duplicates,
+    pub(super) stray_traffic: StrayTraffic,
 }
 
 /// The current step of a `member add` or `member remove`.
@@ -100,6 +105,7 @@ impl Membership {
             adopting: None,
             former_address,
             duplicates: Duplicates::default(),
+            stray_traffic: StrayTraffic::default(),
         }
     }
 

@@ -1,6 +1,6 @@
 //! Builds a member from its settings and the contents of its disk.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use gossip::{Gossip, NonceSource, Roster};
@@ -66,6 +66,7 @@ impl Member {
             stalls: crate::StallDetector::default(),
             view_changed: true,
             registers,
+            staged: BTreeSet::new(),
             events: Events::new(id, &config, now),
             tasks_version: 0,
             peers: BTreeMap::new(),

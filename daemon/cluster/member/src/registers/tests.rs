@@ -21,7 +21,7 @@ fn write(s: &mut Registers, id: &str, value: Option<&str>, file: Option<u64>) ->
 }
 
 fn all(s: &Registers) -> Vec<(RegisterKey, RegisterState)> {
-    s.to_vec()
+    s.iter().map(|(key, state)| (key.clone(), state.clone())).collect()
 }
 
 fn sync(from: &Registers, to: &mut Registers) -> Vec<Merged> {
@@ -348,7 +348,7 @@ fn archived_tombstones_leave_room_for_new_definitions_and_the_oldest_expire_earl
 
     registers.collect_tombstones(day(2), &[]);
     assert!(registers.state(&long(0)).is_none() && registers.state(&long(newest)).is_some());
-    assert_eq!((registers.totals.keys, registers.totals.bytes), (0, 0));
+    assert_eq!(registers.totals.pools, Pools::default());
     let value = Str::from("x".repeat(MAX_VALUE_BYTES - 2 * MAX_NAME_BYTES));
     for n in 0..MAX_BYTES / MAX_VALUE_BYTES {
         registers.write(day(2), long(newest - n as i64), Some(value.clone()), None).expect("fits");
@@ -363,7 +363,7 @@ fn names_are_limited_and_count_towards_the_total_size() {
     assert!(matches!(write("h".repeat(2_000)), Err(RegisterError::LongName(_))));
     let long = |n: usize| format!("{n:0>1000}");
     let refused = (0..MAX_KEYS).find_map(|n| write(long(n)).err());
-    assert_eq!(refused, Some(RegisterError::TooMuch));
+    assert_eq!(refused, Some(RegisterError::TooMuch(Pool::Definitions)));
 }
 
 #[test]
@@ -374,12 +374,91 @@ fn the_number_of_registers_is_limited() {
     }
     let wall = Time(0);
     let one_more = registers.write(wall, handler("more"), Some("{}".into()), None);
-    assert_eq!(one_more, Err(RegisterError::Full));
+    assert_eq!(one_more, Err(RegisterError::Full(Pool::Definitions)));
     assert!(registers.write(wall, handler("h0"), None, None).is_ok(), "known ones may be changed");
     let mut other = empty(2);
     write(&mut other, "theirs", Some("{}"), None);
     let (key, state) = all(&other).remove(0);
-    assert_eq!(registers.merge(&key, state), Err(RegisterError::Full));
+    assert_eq!(registers.merge(&key, state.clone()), Err(RegisterError::Full(Pool::Definitions)));
+
+    assert!(registers.write(wall, silence("own"), Some("{}".into()), None).is_ok());
+    assert!(registers.merge(&silence("theirs"), state).is_ok());
+}
+
+fn silence(id: &str) -> RegisterKey {
+    RegisterKey::Silence { id: id.into() }
+}
+
+/// A write that takes exactly one MiB.
+fn mebibyte(key: RegisterKey) -> RegisterWrite {
+    let value = "x".repeat((1 << 20) - size(&key, None));
+    (key, Some(value.into()))
+}
+
+/// A table whose definitions take all of their room.
+fn full(member: u8) -> Registers {
+    let mut registers = empty(member);
+    let writes: Vec<_> =
+        (0..MAX_BYTES >> 20).map(|n| mebibyte(handler(&format!("{member}-{n}")))).collect();
+    registers.write_all(Time(0), &writes).expect("they fit exactly");
+    registers
+}
+
+#[test]
+fn definitions_leave_room_for_silences_and_acknowledgements() {
+    let mut merged = full(1);
+    sync(&full(2), &mut merged);
+    let mut restarted = empty(1);
+    for (key, state) in all(&full(1)) {
+        restarted.restore(key, state);
+    }
+    for mut registers in [full(1), merged, restarted] {
+        let mut write = |key| registers.write(Time(0), key, Some("{}".into()), None).map(drop);
+        for definition in [RegisterKey::task("t"), RegisterKey::Override { path: "smtp/".into() }] {
+            assert_eq!(write(definition), Err(RegisterError::TooMuch(Pool::Definitions)));
+        }
+        assert_eq!(write(silence("s")), Ok(()));
+        assert_eq!(write(RegisterKey::Acknowledgement { alert: "a".into() }), Ok(()));
+    }
+}
+
+#[test]
+fn a_set_of_writes_is_made_whole_or_not_at_all() {
+    let mut registers = full(1);
+    let before = all(&registers);
+    let shrunk = (handler("1-0"), Some("{}".into()));
+    let deleted = (handler("1-1"), None);
+    let added = mebibyte(handler("new"));
+
+    let too_much = [added.clone(), shrunk.clone()];
+    let error = RegisterError::TooMuch(Pool::Definitions);
+    assert_eq!(registers.refusals(&too_much), [(handler("new"), error.clone())]);
+    assert_eq!(registers.write_all(Time(0), &too_much), Err(error));
+    assert!(all(&registers) == before, "nothing was written");
+
+    // The room is freed by later writes, and deleting what doesn't exist takes none.
+    let fitting = [added, shrunk, deleted, (handler("unknown"), None)];
+    let written = registers.write_all(Time(0), &fitting);
+    assert_eq!(written, Ok(["new", "1-0", "1-1"].map(handler).to_vec()));
+}
+
+#[test]
+fn a_table_that_is_over_its_limit_accepts_changes_that_do_not_grow_it() {
+    let mut registers = full(1);
+    sync(&full(2), &mut registers);
+    let replaced = [mebibyte(handler("new")), (handler("1-0"), None), (handler("1-1"), None)];
+    assert_eq!(registers.refusals(&replaced), []);
+}
+
+#[test]
+fn a_new_member_receives_silences_with_the_definitions_if_they_fit_into_the_call() {
+    let mut registers = full(1);
+    let mut sent = Vec::new();
+    for id in ["a", "b", "c"] {
+        registers.write_all(Time(0), &[mebibyte(silence(id))]).expect("fits");
+        sent.push(registers.for_new_member().len());
+    }
+    assert_eq!(sent, [13, 14, 12]);
 }
 
 #[test]

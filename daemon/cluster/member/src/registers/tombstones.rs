@@ -80,5 +80,5 @@ impl Horizons {
 
 /// An estimate that is the same in all releases.
 fn wire_size(key: &RegisterKey, state: &RegisterState) -> usize {
-    super::size(key, state) + 64 + 40 * state.past_writes.len()
+    super::size(key, state.value.as_ref()) + 64 + 40 * state.past_writes.len()
 }

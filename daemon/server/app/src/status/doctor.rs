@@ -74,6 +74,7 @@ async fn check(app: &App) -> Result<Json, Gone> {
         "member-id": app.member_id,
         "keys": app.keys.snapshot().keys,
         "key-names": app.keys.names(),
+        "generated-key": !app.credentials.are_configured(),
         "ports": ports,
         "share-definitions": app.config.cluster.share_definitions,
     }))
@@ -91,7 +92,11 @@ async fn probe(app: &App, member: MemberView) -> Vec<Json> {
         let failure = if let Err(error) = resolved.unwrap_or(Err(ErrorKind::TimedOut.into())) {
             Some(("name", error.to_string()))
         } else if let Err(e) = app.dialer.probe(service, address, member.id, PROBE_TIMEOUT).await {
-            let problem = if matches!(e, Unanswered::WrongKey(_)) { "key" } else { "port" };
+            let problem = match e {
+                Unanswered::WrongKey(_) => "key",
+                Unanswered::Replaced(_) => "replaced",
+                _ => "port",
+            };
             Some((problem, e.why()))
         } else {
             let text =

@@ -68,7 +68,11 @@ impl Dialer {
                 return Err(Unanswered::WrongKey(refusal.to_string()));
             }
             Ok(Ok(Reply::Hello(reply))) => {
-                format!("the address belongs to member {}", reply.hello.member)
+                let why = format!("the address belongs to member {}", reply.hello.member);
+                if !reply.hello.initialized {
+                    return Err(Unanswered::Replaced(why));
+                }
+                why
             }
             Ok(Ok(_)) => "unexpected response type".to_owned(),
             Ok(Err(refusal)) => refusal.to_string(),

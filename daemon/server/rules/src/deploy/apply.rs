@@ -26,8 +26,9 @@ use crate::tasks::Tasks;
 const MAX_SET_BYTES: usize = 100;
 
 /// # Errors
-/// [`TaskError::Invalid`] if the set or any file is invalid, with a line for each mistake; then
-/// nothing has changed. If storing fails, some changes may have been made, and the error says so.
+/// [`TaskError::Invalid`] if the set or any file is invalid, with a line for each mistake, or if the
+/// cluster has no room for the changes. [`TaskError::Failed`] if they cannot be stored. Either all
+/// changes are made or none.
 pub async fn apply(
     tasks: &Tasks,
     request: &ApplyRequest,
@@ -63,6 +64,7 @@ pub async fn apply(
             shown.map(|failed| format!("{}: {}", failed.file, failed.error)).collect();
         return Err(TaskError::Invalid(format!("nothing was changed:\n{}", lines.join("\n"))));
     }
+    folder.plan.check_room().await.map_err(|error| nothing_changed(error.into()))?;
 
     let changed: Vec<_> = folder.plan.changed_tasks().cloned().collect();
     for task in &changed {
@@ -85,7 +87,7 @@ pub async fn apply(
             if shown.is_empty() { "no change".to_owned() } else { shown.join(", ") },
         );
     } else {
-        folder.plan.commit().await.map_err(|error| interrupted(error.into()))?;
+        folder.plan.commit().await?;
         ready::wait_for_all(tasks, &changed).await;
         let ids: Vec<&str> = changed.iter().map(|task| &*task.id).collect();
         let notes = lacking_past_points::notes(tasks, &ids).await;
@@ -105,10 +107,8 @@ fn check_set(request: &ApplyRequest) -> Result<(), String> {
     }
 }
 
-fn interrupted(error: TaskError) -> TaskError {
-    error.map_text(|text| {
-        format!("{text}; some changes may have been made, so apply the directory again")
-    })
+fn nothing_changed(error: TaskError) -> TaskError {
+    error.map_text(|text| format!("nothing was changed: {text}"))
 }
 
 fn subfolder_of(path: &str) -> &str {

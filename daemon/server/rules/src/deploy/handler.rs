@@ -21,7 +21,9 @@ pub async fn define(
 ) -> Result<Handler, DeployError> {
     let mut plan = Plan::begin(tasks, Source::Api, right).await;
     let handler = plan.define_handler(old, spec, None)?.expect("only `apply` skips a handler");
-    if !dry_run {
+    if dry_run {
+        plan.check_room().await?;
+    } else {
         plan.commit().await?;
     }
     Ok(handler)

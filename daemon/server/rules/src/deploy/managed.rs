@@ -10,6 +10,7 @@ use client::managed::{
 };
 use dataplane::definition::{TaskError, TaskKind, TaskRequest, TaskResult, TaskStatus, script};
 use platform::access::auth::exec_permission::ExecRight;
+use rpc::RegisterKey;
 
 use super::DeployError;
 use super::plan::{Plan, Source, current_handlers};
@@ -56,7 +57,7 @@ pub fn states(tasks: &Tasks) -> Vec<ManagedState> {
     templates.chain(task_states).collect()
 }
 
-/// Makes the valid changes, and returns a rejection for each invalid one.
+/// Makes the valid changes, and returns a rejection for each one that is invalid or doesn't fit.
 ///
 /// # Errors
 /// If the valid changes cannot be shared or stored. A task that does not start is only logged.
@@ -67,6 +68,7 @@ pub async fn apply_changes(
 ) -> Result<Vec<Rejection>, DeployError> {
     let mut plan = Plan::begin(tasks, Source::Operator(Management::default()), right).await;
     let handlers = current_handlers(tasks).await?;
+    let keys: Vec<_> = changes.iter().map(ManagedChange::key).collect();
     let rejections = changes.into_iter().filter_map(|change| {
         let key = change.key();
         let error = add(&mut plan, &handlers, change).err()?;
@@ -77,9 +79,22 @@ pub async fn apply_changes(
         };
         Some(Rejection { key, kind, error: error.to_string() })
     });
-    let rejections = tokio::task::block_in_place(|| rejections.collect());
+    let mut rejections: Vec<_> = tokio::task::block_in_place(|| rejections.collect());
+    let refused = plan.drop_refused().await?;
+    rejections.extend(keys.into_iter().filter_map(|key| {
+        let error = refused.get(&register_key(&key))?.to_string();
+        Some(Rejection { key, kind: RejectionKind::Invalid, error })
+    }));
     plan.commit().await?;
     Ok(rejections)
+}
+
+fn register_key(key: &DefinitionKey) -> RegisterKey {
+    match key.kind {
+        DefinitionKind::Task => RegisterKey::task(&key.id),
+        DefinitionKind::Template => RegisterKey::template(&key.id),
+        DefinitionKind::Handler => RegisterKey::handler(&key.topic, &key.id),
+    }
 }
 
 fn add(

@@ -1,8 +1,8 @@
 //! The two steps that every change of definitions takes: plan, then commit.
 //!
 //! Planning validates a definition, compares it with the current one and checks its owner. It
-//! changes nothing, so a dry run is a plan that is dropped. A step that fails adds nothing to the
-//! plan, and the caller chooses whether to commit the rest.
+//! changes nothing, so a dry run is a plan that is checked and dropped. A step that fails adds
+//! nothing to the plan, and the caller chooses whether to commit the rest.
 
 mod handlers;
 mod source;
@@ -12,8 +12,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use alert::HandlerName;
 use dataplane::definition::{TaskDefinition, TaskError, TaskResult, TaskTemplate};
-use member::registers::{MAX_NAME_BYTES, MAX_VALUE_BYTES, RegisterError};
-use member::{Command, CommandError, Done};
+use member::registers::{MAX_NAME_BYTES, MAX_VALUE_BYTES, RegisterError, RegisterWrite};
+use member::{Command, CommandError, Done, Member};
 use platform::access::auth::exec_permission::ExecRight;
 use rpc::RegisterKey;
 
@@ -21,7 +21,7 @@ pub(super) use self::handlers::{PlannedHandler, current_handlers};
 pub(super) use self::source::Source;
 use crate::tasks::Tasks;
 use crate::tasks::change_lock::Changing;
-use crate::tasks::commit::{Edit, Started};
+use crate::tasks::commit::{DeployError, Edit, Started, Transaction};
 
 /// Maximum size of the tasks and templates in one plan. A small request can expand to far more,
 /// because each task has a copy of its template, and templates can compute their defaults.
@@ -45,24 +45,6 @@ pub(super) struct Plan<'a> {
     _changing: Changing<'a>,
 }
 
-/// A change that failed. The API has separate status codes for a handler that the member refuses.
-#[derive(Debug, thiserror::Error)]
-pub enum DeployError {
-    #[error(transparent)]
-    Member(#[from] CommandError),
-    #[error(transparent)]
-    Definition(#[from] TaskError),
-}
-
-impl From<DeployError> for TaskError {
-    fn from(error: DeployError) -> Self {
-        match error {
-            DeployError::Member(error) => error.into(),
-            DeployError::Definition(error) => error,
-        }
-    }
-}
-
 impl<'a> Plan<'a> {
     /// Waits for earlier changes, and returns an empty plan. `right` is that of the author.
     pub(super) async fn begin(tasks: &'a Tasks, source: Source, right: &'a ExecRight) -> Self {
@@ -80,26 +62,80 @@ impl<'a> Plan<'a> {
         }
     }
 
-    /// Stores the changes, and starts or stops their tasks. Tasks and templates are stored in one
-    /// transaction. Handlers are added before them and deleted after them, so that no alert misses
-    /// one. After an error, the earlier of these steps stay in effect.
+    /// Fails if the cluster has no room for the changes, as the commit would.
+    pub(super) async fn check_room(&self) -> Result<(), DeployError> {
+        match self.refusals().await?.into_iter().next() {
+            Some((_, error)) => Err(CommandError::from(error).into()),
+            None => Ok(()),
+        }
+    }
+
+    /// Removes the changes that the cluster has no room for, and returns them.
+    pub(super) async fn drop_refused(
+        &mut self,
+    ) -> Result<BTreeMap<RegisterKey, RegisterError>, CommandError> {
+        let refused: BTreeMap<_, _> = self.refusals().await?.into_iter().collect();
+        self.edits.retain(|edit| !refused.contains_key(&edit.key()));
+        self.handlers.retain(|planned| !refused.contains_key(&planned.key()));
+        Ok(refused)
+    }
+
+    async fn refusals(&self) -> Result<Vec<(RegisterKey, RegisterError)>, CommandError> {
+        let registers = self.registers();
+        self.look(move |member| member.registers().refusals(&registers)).await
+    }
+
+    /// Stores all changes in one transaction, and starts or stops their tasks. See
+    /// [`Tasks::commit`].
     pub(super) async fn commit(self) -> Result<Started, DeployError> {
-        let member = &self.tasks.runner.member;
-        for PlannedHandler { handler, is_new, file } in self.handlers {
-            let spec = handler.spec();
-            let create = is_new && self.source == Source::Api;
-            let put = Command::PutHandler { spec: spec.clone(), create, file };
-            if member.command(put).await? == Done::FileReplaced {
-                let (topic, handler) = (&spec.topic, &spec.id);
-                tracing::info!(service = "load", topic, handler, "a later edit overrides the file");
+        for planned in &self.handlers {
+            let spec = planned.handler.spec();
+            if planned.file.is_some() {
+                // Only the member knows if the file still applies. It has a plan to itself.
+                let put =
+                    Command::PutHandler { spec: spec.clone(), create: false, file: planned.file };
+                if self.tasks.runner.member.command(put).await? == Done::FileReplaced {
+                    let (topic, handler) = (&spec.topic, &spec.id);
+                    tracing::info!(
+                        service = "load",
+                        topic,
+                        handler,
+                        "a later edit overrides the file"
+                    );
+                }
+            } else if planned.is_new && self.source == Source::Api {
+                let key = planned.key();
+                if self.look(move |member| member.registers().value(&key).is_some()).await? {
+                    let HandlerName { topic, handler: id } = spec.name();
+                    return Err(CommandError::HandlerExists { topic, id }.into());
+                }
             }
         }
-        let is_local = self.source == Source::LoadDirectory;
-        let started = self.tasks.commit(self.edits, &self.starts, is_local).await?;
-        for HandlerName { topic, handler: id } in self.deleted_handlers {
-            member.command(Command::DeleteHandler { topic, id }).await?;
+        let registers = self.registers();
+        self.tasks.commit(Transaction { edits: self.edits, starts: self.starts, registers })
+    }
+
+    /// The writes to the replicated map, apart from handlers that come from a load directory.
+    fn registers(&self) -> Vec<RegisterWrite> {
+        let handlers = self.handlers.iter().filter(|planned| planned.file.is_none());
+        let mut registers: Vec<_> = handlers
+            .map(|planned| (planned.key(), Some(planned.handler.spec().to_json().into())))
+            .collect();
+        if self.source != Source::LoadDirectory {
+            registers.extend(self.tasks.shared_entries(&self.edits));
         }
-        Ok(started)
+        for HandlerName { topic, handler } in &self.deleted_handlers {
+            registers.push((RegisterKey::handler(topic, handler), None));
+        }
+        registers
+    }
+
+    async fn look<T: Send + 'static>(
+        &self,
+        look: impl FnOnce(&Member) -> T + Send + 'static,
+    ) -> Result<T, CommandError> {
+        let seen = self.tasks.runner.member.look(look).await;
+        seen.map_err(|_| CommandError::Leaving("shutting down"))
     }
 
     /// The new versions of the tasks that change.
@@ -130,7 +166,7 @@ impl<'a> Plan<'a> {
     }
 }
 
-/// Rejects a definition that members cannot share, before any other is stored.
+/// Rejects a definition that members cannot share, so that the error names its file.
 fn check_size(key: &RegisterKey, value: &str) -> TaskResult {
     let error = match (key.to_string().len(), value.len()) {
         (bytes, _) if bytes > MAX_NAME_BYTES => RegisterError::LongName(bytes),

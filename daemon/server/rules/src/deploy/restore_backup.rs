@@ -6,20 +6,20 @@
 use alert::{HandlerSpec, Owner};
 use client::backup::Restored;
 use dataplane::definition::{TaskError, TaskResult};
-use member::{Command, Member, StoreKey, Stored};
+use member::{Member, StoreKey, Stored};
 use model::Str;
 use platform::store::backup::Backup;
 use rpc::{RegisterKey, RegisterState};
 use tokio::task::block_in_place;
 
-use crate::tasks::commit::Edit;
+use crate::tasks::commit::{Edit, Transaction};
 use crate::tasks::{TASKS, TEMPLATES, Tasks};
 
-/// Tasks come last, so that their first alerts find the handlers and silences.
+/// Adds all of the missing definitions, or none.
 ///
 /// # Errors
-/// If the backup cannot be decoded, or the definitions cannot be shared or stored. Handlers and
-/// silences may have been added by then. A task that does not start is only logged.
+/// If the backup cannot be decoded, or the definitions don't fit or cannot be stored. A task that
+/// does not start is only logged.
 pub async fn restore(tasks: &Tasks, backup: &Backup) -> TaskResult<Restored> {
     let registers = block_in_place(|| registers(backup))?;
     let edits = block_in_place(|| edits(backup))?;
@@ -29,7 +29,7 @@ pub async fn restore(tasks: &Tasks, backup: &Backup) -> TaskResult<Restored> {
         registers.iter().cloned().partition(|(key, _)| member.registers().value(key).is_some())
     };
     let stopping = |_| TaskError::Failed("this member is shutting down".into());
-    let (kept_registers, registers) = member.look(split).await.map_err(stopping)?;
+    let (kept_registers, mut registers) = member.look(split).await.map_err(stopping)?;
     let (kept_edits, edits): (Vec<_>, Vec<_>) = edits.into_iter().partition(|edit| match edit {
         Edit::PutTask(task) => tasks.task(&task.id).is_some(),
         Edit::PutTemplate(template) => tasks.template(&template.id).is_some(),
@@ -37,10 +37,9 @@ pub async fn restore(tasks: &Tasks, backup: &Backup) -> TaskResult<Restored> {
     });
     let restored =
         Restored { added: names(&registers, &edits), kept: names(&kept_registers, &kept_edits) };
-    let shared = member.command(Command::Share(registers)).await;
-    shared.map_err(|error| TaskError::Failed(error.to_string()))?;
+    registers.extend(tasks.shared_entries(&edits));
     let starts = tasks.starts_of(&edits);
-    tasks.commit(edits, &starts, false).await?;
+    tasks.commit(Transaction { edits, starts, registers })?;
     Ok(restored)
 }
 

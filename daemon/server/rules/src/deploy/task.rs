@@ -30,7 +30,9 @@ pub async fn create(
     let id = id_or_new("task", &request.id)?;
     let status = if dry_run { Some(TaskStatus::Enabled) } else { request.status };
     plan.define_task(TaskRequest { id: id.clone(), status, ..request })?;
-    if !dry_run {
+    if dry_run {
+        plan.check_room().await?;
+    } else {
         plan.commit().await?.all()?;
     }
     Ok(id)

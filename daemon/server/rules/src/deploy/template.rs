@@ -25,7 +25,9 @@ pub async fn create(
     }
     let template = plan.build_template(&id_or_new("template", &request.id)?, &request.script)?;
     plan.put_template(template.clone())?;
-    if !dry_run {
+    if dry_run {
+        plan.check_room().await?;
+    } else {
         plan.commit().await?;
     }
     Ok(template)

@@ -1,4 +1,4 @@
-//! Stores a validated change of tasks and templates, in one transaction.
+//! Stores a validated change of definitions in one transaction, and then puts it into effect.
 //!
 //! Callers hold the lock of [`Tasks::begin_change`].
 
@@ -7,13 +7,16 @@ use std::sync::Arc;
 
 use dataplane::definition::{TaskDefinition, TaskError, TaskResult, TaskTemplate};
 use dataplane::runner::StopReason;
+use member::registers::RegisterWrite;
+use member::{Command, CommandError, StoreKey, Write};
 use notify::Activity;
 use platform::store::{Change, StoreError};
 use platform::system::audit::Actor;
 use rpc::RegisterKey;
+use tokio::runtime::Handle;
+use tokio::task::block_in_place;
 
 use super::restart::{Restart, start_reason};
-use super::shared::MapEntry;
 use super::start::log_failure;
 use super::{REPLACED, TASKS, TEMPLATES, Tasks, edit_history};
 
@@ -23,6 +26,33 @@ pub(crate) enum Edit {
     DeleteTask(String),
     PutTemplate(TaskTemplate),
     DeleteTemplate(String),
+}
+
+/// A change that is stored whole or not at all.
+pub(crate) struct Transaction {
+    pub(crate) edits: Vec<Edit>,
+    /// The ids of the tasks to start or restart.
+    pub(crate) starts: BTreeSet<String>,
+    /// The writes to the replicated map, including those of the shared `edits`.
+    pub(crate) registers: Vec<RegisterWrite>,
+}
+
+/// A change that failed. The API has separate status codes for a handler that the member refuses.
+#[derive(Debug, thiserror::Error)]
+pub enum DeployError {
+    #[error(transparent)]
+    Member(#[from] CommandError),
+    #[error(transparent)]
+    Definition(#[from] TaskError),
+}
+
+impl From<DeployError> for TaskError {
+    fn from(error: DeployError) -> Self {
+        match error {
+            DeployError::Member(error) => error.into(),
+            DeployError::Definition(error) => error,
+        }
+    }
 }
 
 /// The tasks of a stored change that did not start, with their errors. These have been logged.
@@ -36,20 +66,68 @@ impl Started {
 }
 
 impl Tasks {
-    /// Shares a change with the other members unless it `is_local`, and then applies it. If sharing
-    /// fails, nothing changes. `starts` has the ids of the tasks to start or restart.
-    pub(crate) async fn commit(
-        &self,
-        edits: Vec<Edit>,
-        starts: &BTreeSet<String>,
-        is_local: bool,
-    ) -> TaskResult<Started> {
-        if edits.is_empty() {
+    /// Stores a change, shares it, and starts or stops its tasks. After an error nothing has
+    /// changed, except that after [`CommandError::Unsaved`] everything has.
+    ///
+    /// This blocks instead of returning a future, which a client that hangs up would cancel between
+    /// storing the change and putting it into effect.
+    pub(crate) fn commit(&self, transaction: Transaction) -> Result<Started, DeployError> {
+        if transaction.edits.is_empty() && transaction.registers.is_empty() {
             return Ok(Started(Vec::new()));
         }
-        let entries = edits.iter().map(Edit::encode).collect();
-        let unshared = if is_local { entries } else { self.share(entries).await? };
-        self.apply_and_start(edits, starts, &unshared).await
+        block_in_place(|| Handle::current().block_on(self.store_and_activate(transaction)))
+    }
+
+    async fn store_and_activate(&self, transaction: Transaction) -> Result<Started, DeployError> {
+        let Transaction { edits, starts, registers } = transaction;
+        let rows = self.rows(&edits).map_err(TaskError::from)?;
+        let rows = rows.into_iter().map(member_write).collect();
+
+        // Handlers are added before the tasks change and deleted afterwards, so that no alert
+        // misses one.
+        let mut before_tasks = BTreeSet::new();
+        let mut after_tasks = BTreeSet::new();
+        for (key, value) in &registers {
+            match (key, value) {
+                (RegisterKey::Handler { .. }, None) => after_tasks.insert(key.clone()),
+                _ => before_tasks.insert(key.clone()),
+            };
+        }
+
+        let saved = self.runner.member.command(Command::Stage { registers, rows }).await;
+        if !matches!(saved, Err(CommandError::Unsaved(_))) {
+            saved.clone()?;
+        }
+
+        // The member has recorded the shared edits in the audit trail.
+        for edit in edits.iter().filter(|edit| !before_tasks.contains(&edit.key())) {
+            let (key, after) = edit.encode();
+            let (_, before) = self.local(&key);
+            Actor::current().record_change(&key, before.as_deref(), after.as_deref());
+        }
+
+        self.activate(before_tasks).await;
+        let started = self.apply_and_start(edits, &starts).await;
+        self.activate(after_tasks).await;
+        saved?;
+        Ok(started)
+    }
+
+    async fn activate(&self, keys: BTreeSet<RegisterKey>) {
+        if !keys.is_empty() {
+            // An error is about later writes, or means that the member is stopping. Neither undoes
+            // the change.
+            let _ = self.runner.member.command(Command::Activate(Vec::from_iter(keys))).await;
+        }
+    }
+
+    /// Stores and applies edits that are already in the replicated map.
+    pub(super) async fn follow_edits(&self, edits: Vec<Edit>) -> Result<(), StoreError> {
+        let rows = self.rows(&edits)?;
+        block_in_place(|| self.store.write(&rows))?;
+        let starts = self.starts_of(&edits);
+        self.apply_and_start(edits, &starts).await;
+        Ok(())
     }
 
     /// The tasks to start for edits that were planned elsewhere: on another member, or before a
@@ -63,19 +141,14 @@ impl Tasks {
         starting.collect()
     }
 
-    /// Applies a change, and starts or stops its tasks.
-    pub(super) async fn apply_and_start(
-        &self,
-        edits: Vec<Edit>,
-        starts: &BTreeSet<String>,
-        unshared: &[MapEntry],
-    ) -> TaskResult<Started> {
+    /// Applies stored edits, and starts or stops their tasks.
+    async fn apply_and_start(&self, edits: Vec<Edit>, starts: &BTreeSet<String>) -> Started {
         let changed = edits.iter().filter_map(|edit| match edit {
             Edit::PutTask(task) => Some(task.id.clone()),
             _ => None,
         });
         let changed: Vec<_> = changed.collect();
-        self.apply(edits, unshared).await?;
+        self.apply(edits).await;
         let mut failures = Vec::new();
         for id in changed {
             if starts.contains(&id) {
@@ -86,23 +159,18 @@ impl Tasks {
                 self.stop_if_disabled(&id).await;
             }
         }
-        Ok(Started(failures))
+        Started(failures)
     }
 
-    /// Stores a change in one transaction, and stops the tasks that it deletes.
-    ///
-    /// The `unshared` parts are recorded in the audit trail here. Shared parts were recorded when
-    /// they entered the replicated map.
-    async fn apply(&self, edits: Vec<Edit>, unshared: &[MapEntry]) -> Result<(), StoreError> {
+    /// The changes to this member's tables that store these edits.
+    fn rows(&self, edits: &[Edit]) -> Result<Vec<Change>, StoreError> {
         let mut changes = Vec::new();
-        let mut replaced = Vec::new();
-        for edit in &edits {
+        for edit in edits {
             match edit {
                 Edit::PutTask(task) => {
                     changes.push(Change::put(TASKS, &task.id, task)?);
                     if let Some(old) = self.replaced_by(task) {
                         changes.push(Change::put(REPLACED, &old.id, &old)?);
-                        replaced.push((old.id.clone(), old));
                     }
                 }
                 Edit::DeleteTask(id) => {
@@ -114,20 +182,18 @@ impl Tasks {
                 Edit::DeleteTemplate(id) => changes.push(Change::delete(TEMPLATES, id)),
             }
         }
-        tokio::task::block_in_place(|| self.store.write(&changes))?;
+        Ok(changes)
+    }
 
-        // The audit trail needs the previous versions, so it is written before they are replaced in
-        // memory.
-        for (key, after) in unshared {
-            let (_, before) = self.local(key);
-            Actor::current().record_change(key, before.as_deref(), after.as_deref());
-        }
-
-        self.definitions.lock().replaced.extend(replaced);
+    /// Replaces the definitions in memory, and stops the tasks that are deleted.
+    async fn apply(&self, edits: Vec<Edit>) {
         for edit in edits {
             match edit {
                 Edit::PutTask(task) => {
                     self.record_edit(&task);
+                    if let Some(old) = self.replaced_by(&task) {
+                        self.definitions.lock().replaced.insert(old.id.clone(), old);
+                    }
                     let tasks = &mut self.definitions.lock().tasks;
                     let state = tasks.remove(&task.id).map(|(_, state)| state).unwrap_or_default();
                     tasks.insert(task.id.clone(), (task.into(), state));
@@ -148,7 +214,6 @@ impl Tasks {
                 }
             }
         }
-        Ok(())
     }
 
     fn record_edit(&self, new: &TaskDefinition) {
@@ -167,5 +232,12 @@ impl Tasks {
         }
         let (old, _) = known.tasks.get(&new.id)?;
         (old.last_enabled.is_some() && !old.runs_like(new)).then(|| TaskDefinition::clone(old))
+    }
+}
+
+fn member_write(change: Change) -> Write {
+    match change {
+        Change::Put { table, key, value } => Write::Put(StoreKey { table, key }, value),
+        Change::Delete { table, key } => Write::Delete(StoreKey { table, key }),
     }
 }

@@ -152,14 +152,10 @@ impl Tasks {
         self.runner.member.tell(Input::SharedTasksStopped);
     }
 
-    /// Writes entries to the map, except those of the load directory. Returns those left out.
-    pub(super) async fn share(&self, entries: Vec<MapEntry>) -> TaskResult<Vec<MapEntry>> {
-        if self.shared.is_none() {
-            return Ok(entries);
-        }
-        let (unshared, shared) = entries.into_iter().partition(|(key, _)| self.is_loaded(key));
-        self.runner.member.command(Command::Share(shared)).await?;
-        Ok(unshared)
+    /// The entries of the map that these edits write. The load directory's definitions have none.
+    pub(crate) fn shared_entries(&self, edits: &[Edit]) -> Vec<MapEntry> {
+        let is_shared = |edit: &&Edit| self.shares_definitions() && !self.is_loaded(&edit.key());
+        edits.iter().filter(is_shared).map(Edit::encode).collect()
     }
 
     /// Reconciles this member with the map after a start or a load: the later change wins. The map
@@ -172,7 +168,8 @@ impl Tasks {
         let newer = self.modified_after(written.as_ref().unwrap_or(&now));
         let newer = self.read_map(newer).await.into_iter();
         let newer = newer.filter(|entry| !self.differs_only_in_time(entry));
-        if let Err(error) = self.share(newer.map(|(key, _)| self.local(&key)).collect()).await {
+        let newer = newer.filter(|(key, _)| !self.is_loaded(key)).map(|(key, _)| self.local(&key));
+        if let Err(error) = self.runner.member.command(Command::Share(newer.collect())).await {
             tracing::error!(service = "task_store", %error, "failed to share definitions");
         }
         let mut keys = changes.take();
@@ -232,9 +229,8 @@ impl Tasks {
         keys.retain(|key| !self.is_loaded(key));
         let entries = self.read_map(keys).await.into_iter();
         let changed = entries.filter(|entry| self.local(&entry.0) != *entry);
-        let edits: Vec<_> = changed.filter_map(Edit::decode).collect();
-        let starts = self.starts_of(&edits);
-        self.apply_and_start(edits, &starts, &[]).await.map(drop)
+        let edits = changed.filter_map(Edit::decode).collect();
+        Ok(self.follow_edits(edits).await?)
     }
 
     /// True with `[cluster] share-definitions`.

@@ -24,8 +24,7 @@ use super::response::{ApiError, ApiResult, ok};
 const MAX_TEXT: usize = 250;
 
 /// Maximum size of all acknowledgements, including those that were withdrawn or ended in the last
-/// day. They count towards the same limit as tasks and handlers, and by default anyone may create
-/// them.
+/// day. By default anyone may create them.
 const MAX_TOTAL_BYTES: usize = 2 << 20;
 
 /// The higher limit for callers with the permission `api`, so that others cannot lock them out.

@@ -2365,6 +2365,7 @@ components:
         time: {type: string, format: date-time}
         keys: {type: integer, format: int64}
         key-names: {type: array, items: {type: string}}
+        generated-key: {type: boolean, description: True if no cluster key is configured.}
         ports: {type: array, items: {$ref: '#/components/schemas/PortCheck'}}
         share-definitions: {type: boolean}
 
@@ -2376,7 +2377,7 @@ components:
         status: {$ref: '#/components/schemas/MemberStatus'}
         service: {type: string, enum: [gossip, rpc, api]}
         address: {type: string}
-        problem: {type: string, nullable: true, description: 'One of name, port, key or udp.'}
+        problem: {type: string, nullable: true, description: 'One of name, port, key, replaced or udp.'}
         error: {type: string, nullable: true}
 
     Invitation:

@@ -65,8 +65,15 @@ pub(super) async fn ready(
     problems: Extension<Arc<Problems>>,
     caller: Extension<Caller>,
 ) -> ApiResult {
-    let (ready, state) = match app.member.look(member::Member::readiness).await? {
+    let look = |member: &member::Member| (member.readiness(), member.is_emptied());
+    let (readiness, is_emptied) = app.member.look(look).await?;
+    let (ready, state) = match readiness {
         _ if app.tasks.is_held() => (false, app::status::problems::UNCONFIRMED),
+        Readiness::Ready | Readiness::Unsynced if is_emptied => (
+            false,
+            "waiting to be added to the cluster that had a member at this address: run \
+             `kapacitorctl doctor`",
+        ),
         Readiness::Ready | Readiness::Unsynced if app.tasks.is_taking_over() => {
             (false, "copying task state from other members")
         }

@@ -18,8 +18,7 @@ use super::login::require;
 use super::request::read;
 use super::response::{ApiError, ApiResult, no_content, ok};
 
-/// Maximum size of a silence. Silences count towards the same limit as tasks and handlers, and by
-/// default anyone may create them.
+/// Maximum size of a silence. By default anyone may create them.
 const MAX_SILENCE_BYTES: usize = 8 << 10;
 /// For callers without the permission `api`: the size of all silences, with those that have ended
 /// in the last day.

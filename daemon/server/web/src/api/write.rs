@@ -14,7 +14,7 @@ use axum::response::Response;
 use dataplane::input::gzip::GzipError;
 use dataplane::input::ingest::Written;
 use dataplane::input::write_body::{WriteError, take};
-use member::Callee;
+use member::{Callee, Member};
 use model::Str;
 use model::line_protocol::Precision;
 use platform::access::auth::permissions::Caller;
@@ -30,6 +30,7 @@ use super::request::{Accepted, Params};
 use super::response::{ApiError, ApiResult, compact, no_content};
 
 const REMOVED: &str = "this member was removed from its cluster: write to another member";
+const EMPTIED: &str = "this member has lost its data, and must be added to its cluster again: write to another member";
 const CUT_OFF: &str =
     "this member is isolated from the rest of its cluster: write to another member";
 
@@ -64,6 +65,9 @@ pub(super) async fn write(
         };
         let Written { points, errors } = match kind(&uri) {
             WriteKind::Cluster => Box::pin(write_to_all(&app, write)).await?,
+            WriteKind::Local if has_lost_its_tasks(&app).await? => {
+                return Err(ApiError::unavailable(EMPTIED));
+            }
             kind => take(&app.bodies, &app.ingest, kind, write).await?,
         };
         if errors.count() == 0 {
@@ -101,12 +105,22 @@ async fn write_to_all(app: &App, write: Write) -> ApiResult<Written> {
 
 /// The members to forward a write to. Fails if the writer has to use another member instead.
 async fn recipients(app: &App, write: &Write) -> ApiResult<Arc<[Callee]>> {
-    let others =
-        app.forwarder.others(&app.config).await?.ok_or_else(|| ApiError::unavailable(REMOVED))?;
+    let Some(others) = app.forwarder.others(&app.config).await? else {
+        let is_emptied = app.member.look(Member::is_emptied).await?;
+        return Err(ApiError::unavailable(if is_emptied { EMPTIED } else { REMOVED }));
+    };
     if app.ingest.refuses_writes(&write.database, &write.retention_policy) {
         return Err(ApiError::unavailable(CUT_OFF));
     }
     Ok(others)
+}
+
+/// True if this member has lost its data, so that no task would see a write.
+async fn has_lost_its_tasks(app: &App) -> ApiResult<bool> {
+    if app.member.peers().is_some() {
+        return Ok(false);
+    }
+    Ok(app.member.look(|member| member.is_emptied() && !member.has_tasks()).await?)
 }
 
 /// `POST /cluster/query`: accepts the `CREATE DATABASE` that Telegraf sends before it writes, and

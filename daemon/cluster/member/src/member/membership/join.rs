@@ -146,7 +146,7 @@ impl Member {
     fn join_request(&self, admission: &Admission) -> Join {
         let mut roster = self.gossip.roster().clone();
         roster.merge(admission.records());
-        let registers = self.registers.to_vec();
+        let registers = self.registers.for_new_member();
         let highest = self.registers.highest();
         Join {
             cluster: self.cluster(),

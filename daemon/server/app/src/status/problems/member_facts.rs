@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use dataplane::output::deliver::ATTEMPT_LIMIT;
 use gossip::Status;
-use member::{DuplicateId, Member, MemberView, Readiness};
+use member::{DuplicateId, FormerPeers, Member, MemberView, Readiness};
 use model::{MemberId, Str, Time};
 use platform::system::clock;
 
@@ -19,6 +19,7 @@ pub(super) struct MemberFacts {
     pub(super) readiness: Readiness,
     pub(super) is_unconfirmed: bool,
     pub(super) duplicate_id: Option<DuplicateId>,
+    pub(super) former_peers: Option<FormerPeers>,
     /// Handlers whose last attempt failed, by subject.
     pub(super) failing_handlers: BTreeMap<String, HandlerFailure>,
     /// The last delivery of handlers that work here and fail on other members.
@@ -105,6 +106,7 @@ impl MemberFacts {
             is_first: member.is_first_for(alerts::TOPIC) && !member.is_unconfirmed(),
             is_unconfirmed: member.is_unconfirmed(),
             duplicate_id: member.duplicate_id(),
+            former_peers: member.former_peers(),
             members: member.cluster_view().members,
             readiness: member.readiness(),
             failing_handlers,

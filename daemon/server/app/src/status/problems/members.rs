@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use gossip::Status;
-use member::{DuplicateId, RESET_CLONE, Readiness};
+use member::{DuplicateId, FormerPeers, RESET_CLONE, Readiness};
 
 use super::kinds::{Symptom, symptom};
 use super::observer::Observation;
@@ -37,6 +37,9 @@ pub(super) fn not_ready(seen: &Observation<'_>) -> Vec<Symptom> {
     if facts.duplicate_id.is_some() {
         return Vec::new();
     }
+    if let Some(symptom) = emptied(seen) {
+        return vec![symptom];
+    }
     let has_peers = facts.members.len() > 1;
     let found = facts.members.iter().filter_map(|member| {
         let why = if member.id == seen.app.member_id {
@@ -49,6 +52,27 @@ pub(super) fn not_ready(seen: &Observation<'_>) -> Vec<Symptom> {
         Some(symptom(&name, format!("{name} is not ready: {why}"), remedy))
     });
     found.collect()
+}
+
+/// Reports this member if its former peers are looking for it. One that has seeds or has started
+/// from a backup is expected to join.
+fn emptied(seen: &Observation<'_>) -> Option<Symptom> {
+    let facts = &seen.member;
+    let former_peers = facts.former_peers.filter(|_| facts.readiness != Readiness::Joining)?;
+    let own = facts.members.iter().find(|member| member.id == seen.app.member_id)?;
+    let name = format!("member {}", own.addresses.api);
+    let text = format!(
+        "{name} isn't in the cluster that keeps calling it, probably because it has lost its data \
+         directory"
+    );
+    let remedy = if former_peers == FormerPeers::Calling || seen.app.credentials.are_configured() {
+        format!("on a member of that cluster, run: kapacitorctl member add {}", own.addresses.rpc)
+    } else {
+        "run `kapacitorctl member invite` here, then run the printed `kapacitorctl member add` \
+         command on a member of that cluster"
+            .to_owned()
+    };
+    Some(Symptom { is_final: true, ..symptom(name, text, &remedy) })
 }
 
 fn why_not_ready(

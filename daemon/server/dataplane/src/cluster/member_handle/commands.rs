@@ -37,7 +37,9 @@ impl RunningCommand {
                 keys.push(RegisterKey::handler(&spec.topic, &spec.id));
             }
             Command::DeleteHandler { topic, id } => keys.push(RegisterKey::handler(topic, id)),
-            Command::Share(entries) => keys.extend(entries.iter().map(|(key, _)| key.clone())),
+            Command::Share(entries) | Command::Stage { registers: entries, .. } => {
+                keys.extend(entries.iter().map(|(key, _)| key.clone()));
+            }
             Command::DeleteTopic { topic } => {
                 pending_audit = Some(("delete", format!("topic {topic}")));
             }
@@ -48,7 +50,7 @@ impl RunningCommand {
                 pending_audit = Some(("remove", format!("member {id} ({})", member.name_of(*id))));
             }
             Command::Confirm => pending_audit = Some(("confirm", "restored member".to_owned())),
-            Command::Barrier => {}
+            Command::Activate(_) | Command::Barrier => {}
         }
         let before: Vec<_> =
             keys.iter().map(|key| member.registers().value(key).cloned()).collect();

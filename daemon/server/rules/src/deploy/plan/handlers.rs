@@ -21,6 +21,13 @@ pub(crate) struct PlannedHandler {
     pub(super) file: Option<HandlerFile>,
 }
 
+impl PlannedHandler {
+    pub(super) fn key(&self) -> RegisterKey {
+        let spec = self.handler.spec();
+        RegisterKey::handler(&spec.topic, &spec.id)
+    }
+}
+
 /// Returns the topic handlers that the cluster has.
 pub(crate) async fn current_handlers(
     tasks: &Tasks,

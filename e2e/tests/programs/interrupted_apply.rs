@@ -1,0 +1,45 @@
+//! A member is killed while it applies a directory.
+
+use e2e::Member;
+use serde_json::{Value as Json, json};
+
+/// A set in which each kind of definition is changed, added and deleted from one version to the
+/// next.
+fn directory(version: &str) -> Json {
+    let script = format!("dbrp \"telegraf\".\"autogen\"\nstream|from()|httpOut('{version}')");
+    let mut files = json!({});
+    for id in ["kept", version] {
+        let url = format!("http://127.0.0.1:9/{version}");
+        let handler = json!({"id": id, "topic": "cpu", "kind": "post", "options": {"url": url}});
+        files[format!("handlers/{id}.json")] = handler.to_string().into();
+        files[format!("tasks/{id}.tick")] = script.as_str().into();
+        files[format!("templates/{id}.tick")] = script.as_str().into();
+    }
+    json!({"set": "team", "prune": true, "files": files})
+}
+
+/// The names of the definitions that differ from a version of the directory.
+fn differences(member: &Member, version: &str) -> Vec<Json> {
+    let applied = member.send("POST", "/apply?dry-run=true", &directory(version));
+    let applied = applied.expect("a dry run").json();
+    let changes = applied["changes"].as_array().expect("a list");
+    changes.iter().map(|change| change["name"].clone()).collect()
+}
+
+#[test]
+fn a_kill_before_the_first_commit_keeps_nothing_and_one_after_it_keeps_everything() {
+    for shares_definitions in ["true", "false"] {
+        let mut member = Member::prepare_on_localhost();
+        member.set("[cluster]", "share-definitions", shares_definitions).set_faulty().run();
+        member.send("POST", "/apply", &directory("old")).expect("applied");
+        for (step, survivor) in [("write:row", "old"), ("written:row", "new")] {
+            member.arm(step);
+            member.send("POST", "/apply", &directory("new")).expect_err("the member is killed");
+            member.kill();
+            member.disarm();
+            member.run();
+            let case = format!("{step}, share-definitions = {shares_definitions}");
+            assert_eq!(differences(&member, survivor), [] as [Json; 0], "{case}");
+        }
+    }
+}
