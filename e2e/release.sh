@@ -62,10 +62,8 @@ done
 
 step "an upgrade from the previous release, and back"
 previous=$(e2e/install/previous_release.sh)
-if [ -n "$previous" ]; then
-    UPGRADE_FROM=$previous KAPACITOR_PROGRAMS=$work/kapacitor-$version-linux-$(dpkg --print-architecture) \
-        e2e/processes.sh upgrade::
-fi
+UPGRADE_FROM=$previous/kapacitord KAPACITOR_PROGRAMS=$work/kapacitor-$version-linux-$(dpkg --print-architecture) \
+    e2e/processes.sh upgrade::
 
 step "the printed commands"
 bash -e "$work/commands" | tee "$work/output"

@@ -39,14 +39,24 @@ part_processes() {
     packages --tests default-jre-headless maven
     command -v go >/dev/null || packages golang-go
     build kapacitord kapacitor kapacitorctl
-    local previous settings=(KAPACITOR_PROGRAMS="$programs")
+    local previous
     previous=$(e2e/install/previous_release.sh) || exit
-    [ -z "$previous" ] || settings+=(UPGRADE_FROM="$previous")
+    local settings=(KAPACITOR_PROGRAMS="$programs" UPGRADE_FROM="$previous/kapacitord")
     # One test compares the programs with a debug build.
     step cargo build --quiet
     # In twelve minutes of ordinary operation, each of three members restarts twice.
-    step env "${settings[@]}" MINUTES=12 RUST_TEST_THREADS=1 e2e/processes.sh --ignored
+    step env "${settings[@]}" MINUTES=12 RUST_TEST_THREADS=1 e2e/processes.sh --ignored --skip upgrade::
     step env "${settings[@]}" KILLS=200 e2e/processes.sh kill_9
+}
+
+part upgrade 4 'upgrades from the last released commit with alerts flowing, and back'
+part_upgrade() {
+    packages influxdb
+    build kapacitord kapacitor kapacitorctl
+    local previous
+    previous=$(e2e/install/previous_release.sh) || exit
+    step env KAPACITOR_PROGRAMS="$programs" UPGRADE_FROM="$previous/kapacitord" \
+        e2e/processes.sh --include-ignored upgrade:: going_back_after_an_upgrade
 }
 
 part schemathesis 5 'generated requests to the HTTP API, compared with openapi.yaml'

@@ -21,7 +21,7 @@ jobs:
             { echo "Set the repository's variable BUILD_IMAGE to rust:bookworm@sha256:DIGEST, as docs/release.md describes."; exit 1; }
       - uses: actions/checkout@08c6903cd8c0fde910a37f88322edcfb5dd907a8 # v5.0.0
         with:
-          fetch-depth: 0 # the upgrade test needs the last tag
+          fetch-depth: 0 # the upgrade test builds the previous release
           persist-credentials: false
       - uses: mamba-org/setup-micromamba@d7c9bd84e824b79d2af72a2d4196c7f4300d3476 # v3.0.0
         with:

@@ -1,23 +1,35 @@
 #!/usr/bin/env bash
-# Builds kapacitord from the last tag before this commit, unless already built, and prints its path.
-# Prints nothing without a tag.
+# Builds kapacitord, kapacitor and kapacitorctl of a released commit from this repository's Git
+# history, unless already built, and prints the directory that contains them.
+#   previous_release.sh [COMMIT]    default: the last one in release/released-commits.txt
+# The binaries are kept in ${XDG_CACHE_HOME:-~/.cache}/kapacitor/releases. They are built there too,
+# because Cargo looks for settings in the directories above the sources.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
-tag=$(git describe --tags --abbrev=0 --match 'v[0-9]*' HEAD^ 2>/dev/null) || {
-    echo "no earlier release is tagged: there is nothing to upgrade from" >&2
-    exit 0
-}
-folder=$PWD/target/previous
-program=$folder/kapacitord-$(git rev-parse "$tag^{commit}")
-if [ ! -x "$program" ]; then
-    echo "building $tag for the upgrade test" >&2
-    rm -rf "$folder"/{source,kapacitord-*}
-    mkdir -p "$folder/source"
-    # Without --touch the files get the tag's date, and cargo would take the build of an older tag
-    # for fresh.
-    git archive "$tag" | tar -x --touch -C "$folder/source"
-    (cd "$folder/source" && cargo build --quiet --locked --target-dir "$folder/target" -p kapacitord)
-    cp "$folder/target/${CARGO_BUILD_TARGET:+$CARGO_BUILD_TARGET/}debug/kapacitord" "$program"
+fail() { echo "$1" >&2; exit 1; }
+released=release/released-commits.txt
+programs=(kapacitord kapacitor kapacitorctl)
+
+wanted=${1:-$(tail -n 1 $released)}
+commit=$(awk -v wanted="$wanted" 'index($1, wanted) == 1' $released)
+[ ${#commit} = 40 ] || fail "invalid commit $wanted: expected one of those in $released"
+
+cache=${XDG_CACHE_HOME:-$HOME/.cache}/kapacitor/releases
+if [ ! -d "$cache/$commit" ]; then
+    git cat-file -e "$commit^{commit}" 2>/dev/null ||
+        fail "commit $commit is not in this clone: fetch the whole history with git fetch --unshallow"
+    echo "building commit $commit" >&2
+    mkdir -p "$cache"
+    work=$(mktemp -d "$cache/building.XXXX")
+    trap 'rm -rf "$work"' EXIT
+    mkdir "$work/source" "$work/$commit"
+    git archive "$commit" | tar -x -C "$work/source"
+    (cd "$work/source" && KAPACITOR_GIT_COMMIT=$commit CARGO_INCREMENTAL=0 \
+        cargo build --quiet --locked --target-dir "$work/target" "${programs[@]/#/--bin=}") >&2
+    for name in "${programs[@]}"; do
+        mv "$work/target/${CARGO_BUILD_TARGET:+$CARGO_BUILD_TARGET/}debug/$name" "$work/$commit"
+    done
+    # The directory appears only when it is complete. Another run may have been faster.
+    mv "$work/$commit" "$cache" || [ -d "$cache/$commit" ]
 fi
-echo "the upgrade test begins with $tag" >&2
-echo "$program"
+echo "$cache/$commit"

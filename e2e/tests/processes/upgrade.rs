@@ -1,5 +1,7 @@
 //! Upgrades from the previous release, and back. `UPGRADE_FROM` names its `kapacitord`;
-//! `e2e/release.sh` sets that from the last tag. Without it, the members only restart.
+//! `make soak PART=upgrade` sets that. Without it, the test in this file only restarts the members.
+
+mod alerts_flowing;
 
 use std::path::PathBuf;
 
