@@ -53,6 +53,8 @@ pub(crate) struct Search {
     pub(crate) next: Option<Instant>,
     pub(crate) asked_at: Instant,
     asked: Vec<MemberId>,
+    /// The members that have asked this one for the state during the search.
+    callers: Vec<MemberId>,
     /// True if this round has found a member that may have a better state later.
     has_hope: bool,
     /// The shortest wait before the next round.
@@ -70,6 +72,7 @@ impl Search {
             next: Some(begin),
             asked_at: begin,
             asked: Vec::new(),
+            callers: Vec::new(),
             has_hope: false,
             back_off: Duration::ZERO,
             waiting_since: None,
@@ -104,6 +107,17 @@ impl Search {
     /// Keeps the search from ending with this round, unless it finds a state.
     pub(crate) fn expect_more_members(&mut self) {
         self.has_hope = true;
+    }
+
+    /// Notes that a member looks for the state, too. It may have started the task after answering
+    /// that it has none, and go on because it is the better one. So it is asked once more.
+    pub(crate) fn note_caller(&mut self, member: MemberId) {
+        if self.callers.contains(&member) {
+            return;
+        }
+        self.callers.push(member);
+        let is_ask_open = self.next.is_none();
+        self.has_hope |= is_ask_open || self.asked.contains(&member);
     }
 
     /// Returns false if the search is over, with or without a copy. It waits for `peer_timeout` for

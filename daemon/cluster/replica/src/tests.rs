@@ -5,6 +5,7 @@ mod catch_up;
 mod late;
 mod outage_and_lag;
 mod reconnect;
+mod start;
 mod write_log;
 
 use std::collections::BTreeMap;

@@ -44,16 +44,22 @@ impl Replica {
     /// [`StateReply::NotReady`] if its task is starting or behind, and [`StateReply::Running`] if
     /// the state was not wanted or is not ready yet.
     pub fn serve(
-        &self,
+        &mut self,
         now: Now,
         from: MemberId,
         request: &StateRequest,
         last: LogPosition,
         log: &WriteLog,
     ) -> Result<StateOffer, StateReply> {
+        if request.key != self.compiled.key {
+            return Err(StateReply::Absent);
+        }
+        if let Phase::Starting { search, .. } = &mut self.phase {
+            search.note_caller(from);
+        }
+
         let is_too_young = request.since.is_some_and(|since| since < self.state.unbroken_since());
         match self.phase {
-            _ if request.key != self.compiled.key => return Err(StateReply::Absent),
             Phase::Stopping(_) | Phase::Cancelled { .. } => return Err(StateReply::Absent),
             // The caller has missed nothing, and has the longer history.
             Phase::Running if is_too_young => return Err(StateReply::Absent),

@@ -358,7 +358,7 @@ fn a_state_is_not_served_while_it_lacks_the_points_of_a_gap() {
     let now = at(Instant::START + Duration::from_secs(11));
     let needs = Some(rpc::LogPosition::default());
     let request = rpc::StateRequest { task: "t".into(), key: 0, needs, read: None, since: None };
-    let replica = lab.replica.expect("it runs");
+    let mut replica = lab.replica.expect("it runs");
     for (probe, is_served) in [(Probe::Nothing, true), (Probe::Gap, false)] {
         lab.log.handle_probe(now.into(), &dbrp(), probe);
         let served = replica.serve(now, id(1), &request, lab.log.last(), &lab.log);

@@ -113,6 +113,8 @@ impl Runner {
         }
 
         self.member.tell(Input::TaskStarted(TaskStarted { id, inline, version, progress }));
+        // Once the task has asked another member for its state, that member must find it here.
+        let mut handles = self.handles.lock();
         worker.give(Job::Start(Box::new(running)));
         self.ingest.connect(
             key,
@@ -121,7 +123,8 @@ impl Runner {
             Target { inbox: worker.inbox(&compiled.plan), queue },
         );
         drop(held_writes);
-        self.handles.lock().insert(definition.id.clone(), handle);
+        handles.insert(definition.id.clone(), handle);
+        drop(handles);
         if has_inherited && self.context.saves_while_running {
             tokio::spawn(self.clone().save_after_edit(definition.id.clone()));
         }
