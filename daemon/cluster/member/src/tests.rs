@@ -17,6 +17,7 @@ mod pace;
 mod placement;
 mod releases;
 mod reports;
+mod restart;
 mod silences;
 mod states;
 mod stopped;

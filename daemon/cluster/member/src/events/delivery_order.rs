@@ -100,7 +100,7 @@ impl DeliveryOrder {
     }
 
     /// The other members that are up.
-    pub(super) fn peers(&self) -> impl Iterator<Item = MemberId> {
+    pub(crate) fn peers(&self) -> impl Iterator<Item = MemberId> {
         self.members.keys().copied().filter(|id| *id != self.me)
     }
 

@@ -150,6 +150,9 @@ impl Member {
         if self.events.set_members(members) {
             // The pending events may now go to another member.
             self.membership.extend_handover();
+            if !self.peers.values().any(|peer| peer.positions_synced) {
+                self.await_positions();
+            }
         }
     }
 

@@ -44,6 +44,13 @@ impl Syncs {
     pub(super) fn is_idle(&self) -> bool {
         self.current.is_none() && self.queue.is_empty()
     }
+
+    fn add(&mut self, peer: MemberId, pull_back: bool) {
+        match self.queue.iter_mut().find(|(id, _)| *id == peer) {
+            Some((_, queued)) => *queued |= pull_back,
+            None => self.queue.push_back((peer, pull_back)),
+        }
+    }
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -88,10 +95,7 @@ impl Member {
     /// Queues a sync that pulls from `peer`. With `pull_back`, the peer also pulls from this
     /// member.
     pub(super) fn queue_sync(&mut self, peer: MemberId, pull_back: bool) {
-        match self.syncs.queue.iter_mut().find(|(id, _)| *id == peer) {
-            Some((_, queued)) => *queued |= pull_back,
-            None => self.syncs.queue.push_back((peer, pull_back)),
-        }
+        self.syncs.add(peer, pull_back);
         self.start_next_sync();
     }
 
@@ -126,6 +130,7 @@ impl Member {
 
     pub(super) fn start_next_sync(&mut self) {
         self.syncs.retry_at.take_if(|at| *at <= self.now.elapsed);
+        self.prefer_peers_that_are_up();
         while self.syncs.current.is_none()
             && self.syncs.retry_at.is_none()
             && let Some((peer, pull_back)) = self.syncs.queue.pop_front()
@@ -147,6 +152,23 @@ impl Member {
                 self.call(peer, request, Purpose::Sync);
             }
         }
+    }
+
+    /// Syncs run one at a time, and alerts wait for the first one. A peer that may never answer must
+    /// not hold up one that is known to be up.
+    fn prefer_peers_that_are_up(&mut self) {
+        let Some(place) = self.syncs.queue.iter().position(|(id, _)| self.is_up(*id)) else {
+            return;
+        };
+        self.syncs.queue.rotate_left(place);
+
+        let Some(job) = self.syncs.current.filter(|job| !self.is_up(job.peer)) else { return };
+        self.syncs.current = None;
+        self.calls.cancel(|_, purpose| purpose == Purpose::Sync);
+        if let Some(peer) = self.peers.get_mut(&job.peer) {
+            peer.lacks_messages |= job.has_dropped;
+        }
+        self.syncs.add(job.peer, job.pull_back);
     }
 
     pub(super) fn sync_step_ended(&mut self, result: CallResult) {

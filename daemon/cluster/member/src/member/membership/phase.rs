@@ -17,8 +17,8 @@ use crate::persist::WriteNumber;
 
 /// A member becomes ready after this time even if no sync has succeeded.
 const READY_WAIT: Duration = Duration::from_secs(10);
-/// After a start or a pause, a member sends no alerts until it has synced positions, but waits no
-/// longer than this.
+/// After a start or a pause, a member sends no alerts until it has synced positions. It waits no
+/// longer than this, unless it has just started and a peer is up.
 const POSITIONS_WAIT: Duration = Duration::from_secs(2);
 /// A stall that is shorter than this cannot make gossip declare the member down.
 const HARMLESS_STALL: Duration = Duration::from_secs(3);
@@ -33,7 +33,11 @@ pub(super) enum Phase {
     /// because the cluster may have sent them.
     Joining,
     /// Has started in a cluster, and waits for its first sync.
-    Syncing { until: Duration },
+    Syncing {
+        until: Duration,
+        /// When it stops holding back its alerts if no peer is up.
+        alone_from: Duration,
+    },
     /// Fully working. `synced` is false if no sync succeeded in time.
     Ready { synced: bool },
     /// About to be removed. The `drain` calls in `callers` wait for the handover.
@@ -49,9 +53,9 @@ pub(super) enum Phase {
 impl Phase {
     pub(super) fn deadline(&self) -> Option<Duration> {
         match self {
-            Self::Syncing { until } | Self::Draining { until, .. } | Self::Removed { until } => {
-                Some(*until)
-            }
+            Self::Syncing { until, .. }
+            | Self::Draining { until, .. }
+            | Self::Removed { until } => Some(*until),
             _ => None,
         }
     }
@@ -96,13 +100,22 @@ impl Member {
     /// Holds back alerts until a peer has reported which ones are done.
     pub(super) fn start_syncing(&mut self) {
         let now = self.now.elapsed;
-        self.membership.phase = Phase::Syncing { until: now + READY_WAIT };
         self.membership.entered = Some(now);
         // No call goes out before the first write is durable, so the wait starts only then.
         let can_call = self.gate.has_started();
-        self.events.send_not_before(if can_call { now + POSITIONS_WAIT } else { Duration::MAX });
+        let alone_from = if can_call { now + POSITIONS_WAIT } else { Duration::MAX };
+        self.membership.phase = Phase::Syncing { until: now + READY_WAIT, alone_from };
+        self.await_positions();
         self.view_changed = true;
         self.sync_with_all();
+    }
+
+    /// Sets for how long a member that has just started holds back its alerts. A peer that is up has
+    /// probably sent the pending ones, and doesn't wait for this member to send new ones.
+    pub(in crate::member) fn await_positions(&mut self) {
+        let Phase::Syncing { until, alone_from } = self.membership.phase else { return };
+        let is_any_up = self.events.order().peers().next().is_some();
+        self.events.send_not_before(if is_any_up { until.max(alone_from) } else { alone_from });
     }
 
     /// Syncs after a long stall, because other members may have sent the alerts that this one is
@@ -129,7 +142,7 @@ impl Member {
     }
 
     fn sync_after_absence(&mut self) {
-        self.events.send_not_before(self.now.elapsed + POSITIONS_WAIT);
+        self.begin_wait_for_positions();
         for peer in self.peers.values_mut() {
             peer.positions_synced = false;
         }
@@ -139,9 +152,19 @@ impl Member {
         self.sync_with_all();
     }
 
+    fn begin_wait_for_positions(&mut self) {
+        let end = self.now.elapsed + POSITIONS_WAIT;
+        if let Phase::Syncing { alone_from, .. } = &mut self.membership.phase {
+            *alone_from = end;
+            self.await_positions();
+        } else {
+            self.events.send_not_before(end);
+        }
+    }
+
     pub(in crate::member) fn committed(&mut self, number: WriteNumber) {
         if !self.gate.has_started() && !self.peer_ids().is_empty() {
-            self.events.send_not_before(self.now.elapsed + POSITIONS_WAIT);
+            self.begin_wait_for_positions();
         }
         self.gate.commit(number);
         if let Some((_, boot)) = self.membership.adopting.take_if(|(write, _)| *write <= number) {
