@@ -59,6 +59,8 @@ pub enum Output {
     Probe,
     /// Call [`WriteLog::start_polling`] for the databases of the task.
     StartPolling,
+    /// Call [`WriteLog::rely_on_forwarding`] with the databases of the task.
+    RelyOnForwarding,
     /// The task goes on without these points.
     Gap(Gap),
     FellBehind(Cause),

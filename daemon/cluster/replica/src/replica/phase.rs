@@ -138,9 +138,18 @@ impl Replica {
         // These responses are for requests of the old state.
         self.answers.clear();
 
+        // The polls of a member that was isolated would bring points that the source never gets.
+        let keeps_polls = self.state.task.seen.needs_polling || log.needs_polls(self.dbrps());
+        if !keeps_polls {
+            self.outputs.push_back(Output::RelyOnForwarding);
+        }
+
         let source = self.state.includes.first().copied().unwrap_or_default();
         let whole_log = [LogPosition { number: u64::MAX, ..source }];
         self.inbox.reset(|write| {
+            if write.polled.is_some() {
+                return keeps_polls;
+            }
             let is_old =
                 write.number <= needs.number || log.known.first_seen(write) + GRACE < asked_at;
             let is_given_up =

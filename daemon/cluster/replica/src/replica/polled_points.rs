@@ -124,6 +124,7 @@ impl Replica {
         let is_new = |point: &Arc<Point>| {
             let series = SeriesKey::from_point(point);
             match polled {
+                Polled::Discarded => false,
                 Polled::Earlier => self.state.lacks(series, point.time) == Some(true),
                 Polled::Current => {
                     self.state.task.seen.lacks(series, point.time) != Some(false)

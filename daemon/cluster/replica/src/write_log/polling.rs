@@ -6,17 +6,19 @@
 use model::Dbrp;
 use rpc::WriteKind;
 
-use super::{Logged, WriteLog};
+use super::{Logged, Watch, WriteLog};
 use crate::Instant;
 use crate::timing::{MAX_WAIT, RETENTION};
 
-/// The kind of points in a polled write. Both kinds may include points that a task has had.
+/// The kind of points in a polled write. All kinds may include points that a task has had.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Polled {
     /// The points were stored before polling began. They only continue the series that a task
     /// knows, so that a new task sends nothing about the past.
     Earlier,
     Current,
+    /// Polling has stopped since the points were read, so tasks skip them.
+    Discarded,
 }
 
 /// The outcome of a poll.
@@ -30,6 +32,8 @@ pub struct EndedPoll {
 
 #[derive(Debug, Default)]
 pub(super) struct Polling {
+    /// True while the polls only replace the writes that an isolated member can't get.
+    replaces_forwarding: bool,
     last_poll: Option<EndedPoll>,
     /// When a poll last brought points.
     pub(super) last_points: Option<Instant>,
@@ -63,12 +67,16 @@ impl WriteLog {
     /// Marks a database as polled. Its tasks then wait for [`WriteLog::end_poll`], so the driver
     /// must either poll it or call [`WriteLog::stop_polling`].
     pub fn start_polling(&mut self, dbrp: &Dbrp) {
+        self.ensure_polling(dbrp).replaces_forwarding = false;
+    }
+
+    fn ensure_polling(&mut self, dbrp: &Dbrp) -> &mut Polling {
         let index = self.index_of(dbrp);
         let database = &mut self.databases[index];
         database.watch = None;
-        self.polled.entry(dbrp.clone()).or_default();
         // All members read the same points, so one that was cut off can copy from the others.
         database.is_shared = true;
+        self.polled.entry(dbrp.clone()).or_default()
     }
 
     /// Starts polling the databases whose writes other members would have forwarded.
@@ -78,8 +86,29 @@ impl WriteLog {
         });
         let dbrps: Vec<_> = forwarded.map(|database| database.dbrp.clone()).collect();
         for dbrp in &dbrps {
-            self.start_polling(dbrp);
+            self.ensure_polling(dbrp).replaces_forwarding = true;
         }
+    }
+
+    /// Carries out [`crate::Output::RelyOnForwarding`]: undoes [`WriteLog::poll_forwarded`], unless
+    /// [`WriteLog::start_polling`] has asked for the polls as well.
+    pub fn rely_on_forwarding(&mut self, now: Instant, dbrps: &[Dbrp]) {
+        for dbrp in dbrps {
+            if self.polled.get(dbrp).is_some_and(|polling| polling.replaces_forwarding) {
+                self.stop_polling(dbrp);
+                let index = self.index_of(dbrp);
+                self.databases[index].watch = Some(Watch::new(now, WriteKind::Cluster));
+            }
+        }
+    }
+
+    /// True if one of these databases is polled for another reason than isolation.
+    pub(crate) fn needs_polls(&self, dbrps: &[Dbrp]) -> bool {
+        self.pollings(dbrps).any(|polling| !polling.replaces_forwarding)
+    }
+
+    pub fn is_polled(&self, dbrp: &Dbrp) -> bool {
+        self.polled.contains_key(dbrp)
     }
 
     pub fn stop_polling(&mut self, dbrp: &Dbrp) {
@@ -92,11 +121,12 @@ impl WriteLog {
     }
 
     /// Logs a part of a poll. Its points, and the parts of one kind, must be in order of time.
-    pub fn add_polled(&mut self, now: Instant, dbrp: &Dbrp, polled: Polled) -> Logged {
+    pub fn add_polled(&mut self, now: Instant, dbrp: &Dbrp, mut polled: Polled) -> Logged {
         self.expire(now);
         let index = self.index_of(dbrp);
-        if let Some(polling) = self.polled.get_mut(dbrp) {
-            polling.last_points = Some(now);
+        match self.polled.get_mut(dbrp) {
+            Some(polling) => polling.last_points = Some(now),
+            None => polled = Polled::Discarded,
         }
         // No other member has this write, so any unique fingerprint will do.
         let fingerprint = super::fingerprint(dbrp, self.last().log ^ self.last().number, &[]);

@@ -1,6 +1,7 @@
 //! Each check reports a planted violation, and nothing without it.
 
 mod deadman;
+mod same_input;
 
 use std::collections::BTreeSet;
 use std::time::Duration;

@@ -412,6 +412,11 @@ impl World {
             }
             Output::Read(read) => self.request_slice(n, task, read),
             Output::StartPolling => self.machines[n].runner.log.start_polling(&rules::DBRP),
+            Output::RelyOnForwarding => {
+                let now = self.moment(n).into();
+                let dbrps = std::slice::from_ref(&*rules::DBRP);
+                self.machines[n].runner.log.rely_on_forwarding(now, dbrps);
+            }
             Output::Probe => {
                 self.machines[n].runner.log.request_probe(std::slice::from_ref(&rules::DBRP));
             }

@@ -82,7 +82,7 @@ impl Sources {
     /// This member could not pass it on, and polls the same points from InfluxDB.
     pub fn refuses_writes(&self, dbrp: &Dbrp, log: &WriteLog) -> bool {
         log.contact.is_outnumbered()
-            && log.polled().any(|polled| polled == dbrp)
+            && log.is_polled(dbrp)
             && self.way(dbrp) == Some(WriteKind::Cluster)
             && self.polling(dbrp).is_none_or(|polling| !polling.errors.contains_key(&None))
     }

@@ -255,6 +255,13 @@ impl Sources {
             }
         }
 
+        // The log ends the polls of a member that is no longer isolated.
+        for (dbrp, database) in &mut self.databases {
+            if !log.is_polled(dbrp) && database.polling.take().is_some() {
+                self.outputs.push_back(Output::Notice(Notice::PollingEnded(dbrp.clone())));
+            }
+        }
+
         let polled: Vec<_> = log.polled().cloned().collect();
         for dbrp in polled {
             // A task that resumes polling asks for all its databases, whatever their source.

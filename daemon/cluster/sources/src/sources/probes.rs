@@ -183,7 +183,8 @@ impl Sources {
         log: &mut WriteLog,
     ) {
         self.set_probing(dbrp, Probing::Resting(now + pause));
-        if result == replica::Probe::Gap && !self.has_subscription(dbrp) {
+        // A probe that began before this member was isolated must not prolong its polls.
+        if result == replica::Probe::Gap && !self.has_subscription(dbrp) && !log.is_polled(dbrp) {
             log.start_polling(dbrp);
         } else {
             log.handle_probe(now, dbrp, result);

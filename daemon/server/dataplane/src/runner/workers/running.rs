@@ -7,6 +7,7 @@ use std::time::Duration;
 use engine::{Effect, Snapshot, Task, TaskKey};
 use futures::channel::mpsc;
 use model::Str;
+use platform::system::clock;
 use replica::{Ask, Cause, Gap, Output, Read, Replica, Response, Slice, State, Stop};
 use tokio::sync::oneshot;
 use tokio::task::JoinSet;
@@ -144,6 +145,10 @@ impl RunningTask {
                 for dbrp in self.replica.compiled().settings.dbrps.iter() {
                     backend.log().write().start_polling(dbrp);
                 }
+            }
+            Output::RelyOnForwarding => {
+                let dbrps = &self.replica.compiled().settings.dbrps;
+                backend.log().write().rely_on_forwarding(clock::instant(), dbrps);
             }
             Output::Gap(gap) => {
                 let from = gap.from;
