@@ -240,6 +240,7 @@ fn a_damaged_journal_prevents_the_start_or_loses_only_its_torn_end() {
     damage(&file, |bytes| bytes[end - 3..=end].fill(0));
     member.run();
     assert!(!member.events("cpu").expect("served").is_empty(), "only the end is lost");
+    crate::problems::reported(std::slice::from_ref(&member), &crate::problems::DAMAGED, || ());
     member.kill();
     fs::write(&file, &whole).expect("writable");
     // Damages the first record, after the segment and frame headers.

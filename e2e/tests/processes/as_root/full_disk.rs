@@ -21,12 +21,11 @@ use crate::single_member::{EVERY, SHUTDOWN};
 fn a_full_disk_is_an_error_to_the_client_and_a_metric() {
     let mut member = Member::prepare();
     let disk = SmallDisk::mount(member.directory());
-    // Shared tasks are written like handlers, so the first one would hit the full disk.
-    member.set("[cluster]", "share-definitions", "false");
     member.set_data_dir(&disk.0.join("data")).run();
     member.define("before", "stream|from()|log()");
     member.define("every", EVERY);
     let filler = disk.fill();
+    let handler = define_while_full(&member);
     let define = |n: u32| {
         let script = format!("stream|from()|log() // {}", "x".repeat(20_000));
         let dbrps = json!([{"db": "d", "rp": "r"}]);
@@ -53,9 +52,7 @@ fn a_full_disk_is_an_error_to_the_client_and_a_metric() {
         if ready.contains("disk") { Ok(()) } else { Err(ready) }
     });
     assert!(member.json("/tasks/before").is_ok(), "existing tasks are served");
-    let handler = define_while_full(&member);
-    let shown = member.json("/alerts/topics/cpu/events").expect_err("not on disk");
-    assert!(shown.starts_with("status 503") && shown.contains("space"), "{shown}");
+    assert!(member.handlers("cpu").expect("served").contains(&handler), "it is in effect");
     fs::remove_file(&filler).expect("removed");
     until("definitions are accepted again", || {
         n += 1;
@@ -72,6 +69,33 @@ fn a_full_disk_is_an_error_to_the_client_and_a_metric() {
     assert!(member.json(&format!("/tasks/t{n}")).is_ok());
     assert!(member.events("cpu").expect("served").len() >= seen.len(), "no event is lost");
     assert!(member.handlers("cpu").expect("served").contains(&handler));
+}
+
+#[test]
+fn an_alert_after_a_refused_change_is_shown_and_survives_a_crash() {
+    let mut member = Member::prepare();
+    let disk = SmallDisk::mount(member.directory());
+    member.set_data_dir(&disk.0.join("data")).run();
+    member.define("every", EVERY);
+    let filler = disk.fill();
+    define_while_full(&member);
+    until("the alert is shown", || match member.events("cpu")?.len() {
+        1 => Ok(()),
+        count => Err(format!("{count} events")),
+    });
+    member.json("/silences").expect("served");
+    let segment = member.data_dir().join("journal/0000000000000001.segment");
+    until("the alert is in the journal", || {
+        let bytes = fs::read(&segment).map_err(|error| error.to_string())?;
+        let id = b"cpu:host=a";
+        bytes.windows(id.len()).any(|at| at == id).then_some(()).ok_or("no record".to_owned())
+    });
+    member.kill();
+    fs::remove_file(&filler).expect("removed");
+    member.run();
+    assert!(member.events("cpu").expect("served").contains_key("cpu:host=a"));
+    // The member has to end before its disk is unmounted.
+    member.kill();
 }
 
 #[test]
