@@ -83,6 +83,8 @@ impl Tasks {
     /// available.
     pub async fn start_when_functions_answer(self: Arc<Self>) {
         let mut functions = self.runner.functions().follow();
+        // A function may have responded since its tasks failed to start.
+        functions.mark_changed();
         while functions.changed().await.is_ok() {
             let _changing = self.changing.lock().await;
             for (task, state) in self.tasks() {
