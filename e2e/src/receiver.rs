@@ -1,5 +1,6 @@
 //! An HTTP receiver that records alerts and responds as the test specifies.
 
+use std::fmt;
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -48,14 +49,16 @@ pub enum Behaviour {
 }
 
 /// A running receiver. It stops when it is dropped.
-#[derive(Debug)]
 pub struct Receiver {
     address: SocketAddr,
     shared: Arc<Shared>,
 }
 
-#[derive(Debug)]
+/// Computes the body of the response to a request.
+type Body = Box<dyn Fn(&Received) -> String + Send + Sync>;
+
 struct Shared {
+    body: Body,
     received: Mutex<Vec<Received>>,
     behaviour: Mutex<Behaviour>,
     stop: AtomicBool,
@@ -69,9 +72,19 @@ impl Receiver {
 
     /// [`Receiver::start`] on an address of the calling thread's network.
     pub fn start_on(host: Ipv4Addr) -> Self {
+        Self::listen(host, Box::new(|_| String::new()))
+    }
+
+    /// [`Receiver::start`] with JSON in each response, to stand in for another server.
+    pub fn start_with_body(body: impl Fn(&Received) -> Json + Send + Sync + 'static) -> Self {
+        Self::listen(Ipv4Addr::LOCALHOST, Box::new(move |request| body(request).to_string()))
+    }
+
+    fn listen(host: Ipv4Addr, body: Body) -> Self {
         let listener = TcpListener::bind((host, 0)).expect("a port is free");
         let address = listener.local_addr().expect("it is bound");
         let shared = Arc::new(Shared {
+            body,
             received: Mutex::default(),
             behaviour: Mutex::new(Behaviour::Answer(200, Duration::ZERO)),
             stop: AtomicBool::new(false),
@@ -146,6 +159,12 @@ impl Receiver {
     }
 }
 
+impl fmt::Debug for Receiver {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Receiver").field("address", &self.address).finish_non_exhaustive()
+    }
+}
+
 impl Drop for Receiver {
     fn drop(&mut self) {
         self.shared.stop.store(true, Ordering::Relaxed);
@@ -159,6 +178,7 @@ impl Shared {
         let Ok(mut out) = stream.try_clone() else { return };
         let mut stream = BufReader::new(stream);
         while let Some(received) = read(&mut stream) {
+            let body = (self.body)(&received);
             self.received.lock().unwrap_or_else(PoisonError::into_inner).push(received);
             let behaviour = *self.behaviour.lock().unwrap_or_else(PoisonError::into_inner);
             let Behaviour::Answer(status, delay) = behaviour else {
@@ -167,7 +187,8 @@ impl Shared {
                 return;
             };
             std::thread::sleep(delay);
-            let answer = format!("HTTP/1.1 {status} Test\r\nContent-Length: 0\r\n\r\n");
+            let answer =
+                format!("HTTP/1.1 {status} Test\r\nContent-Length: {}\r\n\r\n{body}", body.len());
             if self.stop.load(Ordering::Relaxed) || out.write_all(answer.as_bytes()).is_err() {
                 return;
             }
