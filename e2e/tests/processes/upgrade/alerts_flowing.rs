@@ -112,17 +112,25 @@ fn with_alerts_flowing(upgrade: impl FnOnce(&mut Site<'_>)) {
         // Dropping the sender ends the writer, also if the test panics.
         let (_is_running, ended) = mpsc::channel();
         let written = &written;
-        scope.spawn(move || write_points(influx, written, &ended));
+        let first = now();
+        scope.spawn(move || write_points(influx, first, written, &ended));
         site.is_whole();
+
+        // Otherwise a member that has lost its state would rebuild the total from InfluxDB.
+        let expire = format!("DELETE FROM orders WHERE time <= {}", first.as_nanos());
+        influx.query_as("&db=telegraf", &expire);
         upgrade(&mut site);
     });
 }
 
+fn now() -> Duration {
+    UNIX_EPOCH.elapsed().expect("after 1970")
+}
+
 /// The timestamps are evenly spaced, like Telegraf's. InfluxDB's writes to a member can overtake
 /// each other, and a task waits for a missing point only in a regular series.
-fn write_points(influx: &Influx, written: &AtomicU64, ended: &mpsc::Receiver<()>) {
-    let now = || UNIX_EPOCH.elapsed().expect("after 1970");
-    let mut due = now();
+fn write_points(influx: &Influx, first: Duration, written: &AtomicU64, ended: &mpsc::Receiver<()>) {
+    let mut due = first;
     while ended.recv_timeout(due.saturating_sub(now())) == Err(RecvTimeoutError::Timeout) {
         let n = written.fetch_add(1, Ordering::SeqCst) + 1;
         let time = due.as_nanos();
