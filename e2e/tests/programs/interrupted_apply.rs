@@ -1,6 +1,6 @@
 //! A member is killed while it applies a directory.
 
-use e2e::Member;
+use e2e::{Member, Receiver, until};
 use serde_json::{Value as Json, json};
 
 /// A set in which each kind of definition is changed, added and deleted from one version to the
@@ -42,4 +42,32 @@ fn a_kill_before_the_first_commit_keeps_nothing_and_one_after_it_keeps_everythin
             assert_eq!(differences(&member, survivor), [] as [Json; 0], "{case}");
         }
     }
+}
+
+#[test]
+fn the_alerts_of_a_deleted_task_end_after_a_kill() {
+    let receiver = Receiver::start();
+    let mut member = Member::prepare_on_localhost();
+    member.set_faulty().run();
+    let url = receiver.url("/");
+    member.define("cpu", &format!("stream|from()|alert().crit(lambda: TRUE).post('{url}')"));
+    let was_sent = |level: &str| {
+        until(&format!("{level} is sent"), || {
+            let levels: Vec<_> = receiver.alerts().into_iter().map(|alert| alert.level).collect();
+            if levels.last().is_some_and(|last| last == level) {
+                Ok(())
+            } else {
+                Err(levels.join(", "))
+            }
+        });
+    };
+    member.write("cpu value=1").expect("written");
+    was_sent("CRITICAL");
+
+    member.arm("written:row");
+    member.send("DELETE", "/tasks/cpu", &json!({})).expect_err("the member is killed");
+    member.kill();
+    member.disarm();
+    member.run();
+    was_sent("OK");
 }

@@ -38,7 +38,8 @@ use self::restart_crashed::TaskCrashes;
 use self::shared::SharedChanges;
 
 pub(crate) const TASKS: Table<TaskDefinition> = Table::new("tasks");
-/// The previous definition of each task that has been changed, and has not started since.
+/// The previous definition of each task that has been changed, and has not started since. A deleted
+/// task has one until its alerts have ended.
 const REPLACED: Table<TaskDefinition> = Table::new("replaced_tasks");
 pub(crate) const TEMPLATES: Table<TaskTemplate> = Table::new("templates");
 

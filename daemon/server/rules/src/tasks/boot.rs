@@ -46,6 +46,7 @@ impl Tasks {
         let _changing = self.changing.lock().await;
         // The count of booting tasks must not reach zero between two tasks.
         let _starting_all = self.booting.add();
+        self.finish_deletions().await;
         for task in self.enabled().filter(|task| task.script.contains("influxDBOut")) {
             let outputs = self.runner.plan(&task).map(|plan| plan.outputs()).unwrap_or_default();
             self.runner

@@ -5,6 +5,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use alert::Owner;
 use dataplane::definition::{TaskDefinition, TaskError, TaskResult, TaskTemplate};
 use dataplane::runner::StopReason;
 use member::registers::RegisterWrite;
@@ -171,10 +172,16 @@ impl Tasks {
                     changes.push(Change::put(TASKS, &task.id, task)?);
                     if let Some(old) = self.replaced_by(task) {
                         changes.push(Change::put(REPLACED, &old.id, &old)?);
+                    } else if !self.definitions.lock().tasks.contains_key(&task.id) {
+                        // A failing disk may have left that of a deleted task with this id.
+                        changes.push(Change::delete(REPLACED, &task.id));
                     }
                 }
                 Edit::DeleteTask(id) => {
-                    changes.extend([Change::delete(TASKS, id), Change::delete(REPLACED, id)]);
+                    changes.push(Change::delete(TASKS, id));
+                    if let Some(old) = self.last_run(id) {
+                        changes.push(Change::put(REPLACED, id, &old)?);
+                    }
                 }
                 Edit::PutTemplate(template) => {
                     changes.push(Change::put(TEMPLATES, &template.id, template)?);
@@ -187,6 +194,7 @@ impl Tasks {
 
     /// Replaces the definitions in memory, and stops the tasks that are deleted.
     async fn apply(&self, edits: Vec<Edit>) {
+        let mut finished = Vec::new();
         for edit in edits {
             match edit {
                 Edit::PutTask(task) => {
@@ -199,11 +207,14 @@ impl Tasks {
                     tasks.insert(task.id.clone(), (task.into(), state));
                 }
                 Edit::DeleteTask(id) => {
-                    let was_loaded = self.is_loaded(&RegisterKey::task(&id));
                     let current = self.definitions.lock().tasks.remove(&id);
                     let current = current.map(|(task, _)| Arc::unwrap_or_clone(task));
-                    let last_run = self.definitions.lock().replaced.remove(&id).or(current);
+                    let replaced = self.definitions.lock().replaced.remove(&id);
+                    let newest = current.as_ref().or(replaced.as_ref());
+                    let was_loaded = newest.is_some_and(|task| task.owner == Owner::LoadDirectory);
+                    let last_run = replaced.or(current);
                     self.runner.stop(&id, StopReason::Deleted).await;
+                    finished.extend(last_run.is_some().then(|| Change::delete(REPLACED, &id)));
                     self.end_alerts_of_deleted(&id, last_run, was_loaded).await;
                 }
                 Edit::PutTemplate(template) => {
@@ -214,6 +225,23 @@ impl Tasks {
                 }
             }
         }
+        if !finished.is_empty() {
+            // The member stores this after the recoveries. If that fails, the next start repeats
+            // the deletions, which then find nothing to do.
+            let rows = finished.into_iter().map(member_write).collect();
+            let _ =
+                self.runner.member.command(Command::Stage { registers: Vec::new(), rows }).await;
+        }
+    }
+
+    /// Ends the alerts of the tasks whose deletion was stored just before a crash.
+    pub(super) async fn finish_deletions(&self) {
+        let deleted = {
+            let known = self.definitions.lock();
+            let ids = known.replaced.keys().filter(|id| !known.tasks.contains_key(*id));
+            ids.cloned().map(Edit::DeleteTask).collect()
+        };
+        self.apply(deleted).await;
     }
 
     fn record_edit(&self, new: &TaskDefinition) {
