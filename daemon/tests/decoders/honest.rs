@@ -3,7 +3,8 @@
 use std::sync::Arc;
 
 use alert::{
-    Body, Data, Details, Event, EventState, Level, Position, RowValues, Series, SeriesRow, Source,
+    Body, Data, Details, Event, EventState, Insertions, Level, Position, RowValues, Series,
+    SeriesRow, Source,
 };
 use dedup::{Message, Offer, Progress, QueueId};
 use gossip::{Addresses, KeyRing, Location, Output, Roster};
@@ -98,6 +99,7 @@ fn state(n: usize) -> TopicState {
             level_since: None,
             reading: None,
             why_ended: None,
+            insertions: Insertions::default(),
             time: Time(1_600_000_000_000_000_000),
             level: Level::Warning,
             message: "m".into(),
@@ -237,6 +239,7 @@ fn body() -> Body {
         quiet: false,
         reading: None,
         why_ended: None,
+        insertions: Insertions::default(),
         source: Source::for_node(None, "t", "alert2"),
         position: POSITION,
     }

@@ -2,7 +2,7 @@
 
 mod releases;
 
-use alert::{Body, Data, Details, Event, EventState, Level, Position, Series, Source};
+use alert::{Body, Data, Details, Event, EventState, Insertions, Level, Position, Series, Source};
 use dedup::{Message, Offer, Progress, QueueId};
 use gossip::{Addresses, Entry};
 use model::line_protocol::Precision;
@@ -88,6 +88,7 @@ fn state() -> TopicState {
             level_since: None,
             reading: None,
             why_ended: None,
+            insertions: Insertions::default(),
             time: Time(1),
             level: Level::Warning,
             message: "m".into(),
@@ -123,6 +124,7 @@ fn event() -> Event {
         quiet: false,
         reading: None,
         why_ended: None,
+        insertions: Insertions::default(),
         source: Source::for_node(None, "t", "alert2"),
         position: position(),
     };

@@ -8,8 +8,8 @@ use model::{Duration, Fields, Str, Tags, Time};
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    AlertGroup, Annotations, ConditionValues, Details, EventState, Level, Position, Reading,
-    Series, SeriesRow, Source,
+    AlertGroup, Annotations, ConditionValues, Details, EventState, Insertions, Level, Position,
+    Reading, Series, SeriesRow, Source,
 };
 pub(crate) use cut::pair_weight;
 pub use cut::{MAX_EVENT_BYTES, head, text_of};
@@ -83,6 +83,9 @@ pub struct Body {
     /// `ann ended it`. Set by [`Body::ended`].
     #[serde(default)]
     pub why_ended: Option<Str>,
+    /// The values that a template has inserted into the message.
+    #[serde(default)]
+    pub insertions: Insertions,
 }
 
 /// The data that caused an event.
@@ -178,6 +181,7 @@ impl Event {
             level_since,
             reading,
             why_ended,
+            insertions,
         } = state;
         let EventOrigin {
             source,
@@ -224,6 +228,7 @@ impl Event {
             position,
             reading,
             why_ended,
+            insertions,
         };
         Self { hops, version, level_since, ..Self::new(topic, Arc::new(body)) }
     }
@@ -271,6 +276,7 @@ impl Event {
             + body.data.annotations.weight()
             + body.reading.as_deref().map_or(0, Reading::weight)
             + body.why_ended.as_deref().map_or(0, str::len)
+            + body.insertions.weight()
             + rows
     }
 }
@@ -280,7 +286,8 @@ impl Body {
     pub fn ended(self, why: &str) -> Self {
         let message = format!("{} has ended: {why}", self.id);
         let details = Details::from_plain_text(&message);
-        Self { message: message.into(), details, why_ended: Some(why.into()), ..self }
+        let insertions = Insertions::default();
+        Self { message: message.into(), insertions, details, why_ended: Some(why.into()), ..self }
     }
 
     /// Default details are rendered on each call.
@@ -318,6 +325,7 @@ impl Body {
             level_since: None,
             reading: self.reading.clone(),
             why_ended: self.why_ended.clone(),
+            insertions: self.insertions.clone(),
         }
     }
 

@@ -13,6 +13,7 @@ mod annotations;
 mod condition_values;
 mod event;
 mod inhibition;
+mod insertions;
 mod level;
 mod placeholder;
 mod position;
@@ -49,6 +50,7 @@ pub use glob::{BadPattern, Glob};
 pub use group::{AlertGroup, GroupedAlert, Occasion, Title, mentions};
 pub use handler_spec::{HandlerMatch, HandlerName, HandlerSpec, InvalidSpec, MAX_SPEC_BYTES};
 pub use inhibition::{Inhibitions, Participant};
+pub use insertions::{Insertions, Piece};
 pub use level::{InvalidLevel, Level};
 pub use owner::{Management, Owner};
 pub use placeholder::{

@@ -6,7 +6,7 @@ use model::{Duration, Fields, Str, Time};
 use serde::{Deserialize, Serialize};
 
 use crate::event::{pair_weight, text_of};
-use crate::{Annotations, Body, ConditionValues, Details, Event, Level, Series, head};
+use crate::{Annotations, Body, ConditionValues, Details, Event, Insertions, Level, Series, head};
 
 /// Maximum size of a reading's message, of its details, and of its fields, in bytes.
 const MAX_PART: usize = 64 << 10;
@@ -27,6 +27,9 @@ pub struct Reading {
     pub fields: Fields,
     pub annotations: Annotations,
     pub condition_values: ConditionValues,
+    /// See [`Body::insertions`].
+    #[serde(default)]
+    pub insertions: Insertions,
 }
 
 impl Reading {
@@ -50,13 +53,19 @@ impl Reading {
             fields,
             annotations: body.data.annotations.clone(),
             condition_values: body.data.condition_values.clone(),
+            // The default message is recognized by its level, which may differ from the event's.
+            insertions: if body.has_plain_message() {
+                Insertions::whole()
+            } else {
+                body.insertions.clone()
+            },
         }
     }
 
     /// Approximate size in bytes.
     pub(crate) fn weight(&self) -> usize {
         let texts = self.message.len() + self.details.weight() + self.annotations.weight();
-        size_of::<Self>() + texts + fields_weight(&self.fields)
+        size_of::<Self>() + texts + self.insertions.weight() + fields_weight(&self.fields)
     }
 }
 
@@ -99,6 +108,7 @@ impl Event {
         let Some(reading) = &self.body.reading else { return Arc::clone(self) };
         let mut body = Body::clone(&self.body);
         body.message = reading.message.clone();
+        body.insertions = reading.insertions.clone();
         body.details = reading.details.clone();
         body.data.fields = reading.fields.clone();
         body.data.annotations = reading.annotations.clone();

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use model::{Duration, Fields, Tags, Time};
 
 use crate::{
-    Annotations, Body, ConditionValues, Data, Details, Event, Level, Position, Reading, Series,
-    SeriesRow, Source,
+    Annotations, Body, ConditionValues, Data, Details, Event, Insertions, Level, Position, Reading,
+    Series, SeriesRow, Source,
 };
 
 impl Event {
@@ -55,6 +55,7 @@ impl Body {
             position: Position::at(time),
             reading: None,
             why_ended: None,
+            insertions: Insertions::default(),
         }
     }
 }
@@ -87,6 +88,7 @@ pub fn body() -> Body {
         position: Position::default(),
         reading: None,
         why_ended: None,
+        insertions: Insertions::default(),
     }
 }
 

@@ -17,7 +17,8 @@ use rustc_hash::FxHashMap;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    AnonymousTopic, Body, Event, EventOrigin, Glob, Inhibitions, Level, Position, Reading,
+    AnonymousTopic, Body, Event, EventOrigin, Glob, Inhibitions, Insertions, Level, Position,
+    Reading,
 };
 pub use current::CurrentAlert;
 pub use levels::{Correction, TopicLevel, TopicLevels};
@@ -54,6 +55,9 @@ pub struct EventState {
     /// See [`Body::why_ended`].
     #[serde(default)]
     pub why_ended: Option<Str>,
+    /// See [`Body::insertions`].
+    #[serde(default)]
+    pub insertions: Insertions,
 }
 
 /// The result of [`Topics::collect`].

@@ -8,6 +8,7 @@ use std::mem;
 
 use crate::datum::Datum;
 use crate::html::Document;
+use crate::insertions::Tracker;
 use crate::tree::{Branch, Node, Operand, Pipeline, Span, TemplateCall};
 use crate::{Mode, Object, Template, Value};
 
@@ -29,7 +30,11 @@ pub(crate) struct RenderError {
     pub(crate) is_unknown_field: bool,
 }
 
-pub(crate) fn render(template: &Template, data: &dyn Object) -> Result<String, RenderError> {
+pub(crate) fn render<'a>(
+    template: &'a Template,
+    data: &'a dyn Object,
+    tracker: Option<&'a mut Tracker>,
+) -> Result<String, RenderError> {
     let mut renderer = Renderer {
         template,
         name: &template.name,
@@ -37,6 +42,7 @@ pub(crate) fn render(template: &Template, data: &dyn Object) -> Result<String, R
         variables: Vec::new(),
         out: String::with_capacity(template.source.len() + 32),
         document: (template.mode == Mode::Html).then(Document::default),
+        tracker,
         at: Location { offset: 0, text: "" },
         steps: 0,
         call_depth: 0,
@@ -56,6 +62,8 @@ struct Renderer<'a> {
     out: String,
     /// In HTML mode, the context at the end of `out`.
     document: Option<Document>,
+    /// Set if the caller wants to know where the values are in `out`.
+    tracker: Option<&'a mut Tracker>,
     /// The expression being evaluated, for errors.
     at: Location<'a>,
     steps: usize,
@@ -156,6 +164,9 @@ impl<'a> Renderer<'a> {
                 Datum::Value(Value::Str(text)) => self.out.push_str(text),
                 value if value.is_nil() => self.out.push_str("<no value>"),
                 value => write!(self.out, "{value}").expect("writing to a string cannot fail"),
+            }
+            if let Some(tracker) = &mut self.tracker {
+                tracker.handle_action(&value, &self.out, start);
             }
             return self.spend(self.out.len() - start);
         };

@@ -4,7 +4,7 @@ mod compare;
 mod element;
 pub(crate) mod escape;
 mod humanize;
-mod printf;
+pub(crate) mod printf;
 
 use crate::datum::Datum;
 use crate::print::{spaced, sprint};

@@ -10,6 +10,7 @@ mod exec;
 mod float_format;
 mod func;
 mod html;
+mod insertions;
 mod json;
 mod lex;
 mod parse;
@@ -24,6 +25,7 @@ mod tree;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+pub use insertions::Insertion;
 pub use template::Template;
 
 /// Selects the escaping and the available functions.

@@ -4,9 +4,10 @@ use std::fmt;
 
 use jiff::tz::TimeZone;
 
+use crate::insertions::Tracker;
 use crate::lex::{self, TokenKind};
 use crate::tree::Tree;
-use crate::{Mode, Object, exec, parse};
+use crate::{Insertion, Mode, Object, exec, parse};
 
 /// A template, parsed once and rendered many times.
 #[derive(Clone)]
@@ -55,7 +56,21 @@ impl Template {
     /// If an action fails on this data. Errors match Go's:
     /// `template: message:1:9: executing "message" at <.Time.Nothing>: can't evaluate field …`.
     pub fn render(&self, data: &dyn Object) -> Result<String, String> {
-        exec::render(self, data).map_err(|error| error.message)
+        exec::render(self, data, None).map_err(|error| error.message)
+    }
+
+    /// Renders a text template, and also returns where it has inserted values, in order. A caller
+    /// can then escape those, and leave the author's markup alone.
+    ///
+    /// # Errors
+    /// As [`Template::render`].
+    pub fn render_with_insertions(
+        &self,
+        data: &dyn Object,
+    ) -> Result<(String, Vec<Insertion>), String> {
+        let mut tracker = Tracker::default();
+        let text = exec::render(self, data, Some(&mut tracker)).map_err(|error| error.message)?;
+        Ok((text, tracker.output))
     }
 
     /// Renders sample data to find unknown fields.
@@ -63,7 +78,7 @@ impl Template {
     /// # Errors
     /// Only for an unknown field. Other errors are ignored, because the sample may cause them.
     pub fn check(&self, sample: &dyn Object) -> Result<(), String> {
-        match exec::render(self, sample) {
+        match exec::render(self, sample, None) {
             Err(error) if error.is_unknown_field => Err(error.message),
             _ => Ok(()),
         }

@@ -2,6 +2,7 @@
 
 mod cases;
 mod html;
+mod insertions;
 mod limits;
 mod text;
 

@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use alert::{
     Body, ConditionValues, CurrentAlert, Data, Details, Event, EventOrigin, Forced, HandlerSpec,
-    Level, Series,
+    Insertions, Level, Series,
 };
 use model::{Fields, Str, Time};
 
@@ -94,6 +94,7 @@ impl Events {
             position: last.next(last.time),
             reading: None,
             why_ended: None,
+            insertions: Insertions::default(),
         };
         body.ended(reason)
     }

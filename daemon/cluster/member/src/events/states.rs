@@ -8,8 +8,8 @@ use std::ops::Deref;
 use std::sync::Arc;
 
 use alert::{
-    AnonymousTopic, Body, Collected, CurrentAlert, Event, EventOrigin, EventState, Level, Position,
-    Reading, Refreshed, SharedTopics, Source, TopicReader, Topics,
+    AnonymousTopic, Body, Collected, CurrentAlert, Event, EventOrigin, EventState, Insertions,
+    Level, Position, Reading, Refreshed, SharedTopics, Source, TopicReader, Topics,
 };
 use model::{Str, Time};
 use rpc::{RowKey, StateVersion, TopicState};
@@ -207,5 +207,6 @@ pub(super) fn ok_without_texts(position: Position, origin: EventOrigin) -> Event
         level_since: None,
         reading: None,
         why_ended: None,
+        insertions: Insertions::default(),
     }
 }

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
-use alert::{Event, EventState};
+use alert::{Event, EventState, Insertions};
 use model::{Duration, Time};
 
 use super::{Bench, plan, point, run, settings};
@@ -140,6 +140,7 @@ impl Known {
             level_since: None,
             reading: None,
             why_ended: None,
+            insertions: Insertions::default(),
             message: "".into(),
             details: "".into(),
             time: Time(at),

@@ -64,7 +64,12 @@ impl<'a> Renderer<'a> {
             }
             Operand::Dot => Ok(dot.clone()),
             Operand::Int(value) => Ok(Datum::Int(*value)),
-            Operand::Literal(value) => Ok(value.into()),
+            Operand::Literal(value) => {
+                if let Some(tracker) = &mut self.tracker {
+                    tracker.handle_literal(value);
+                }
+                Ok(value.into())
+            }
             Operand::Variable(name) => self.variable(name).cloned(),
             Operand::Pipeline(pipeline) => self.pipeline(pipeline, dot),
         }
@@ -142,7 +147,10 @@ impl<'a> Renderer<'a> {
             });
             self.error(format_args!("error calling {}: {message}", function.name))
         })?;
-        self.spend(result.weight())?;
+        let tracker = self.tracker.as_mut();
+        let tracked =
+            tracker.map_or(0, |tracker| tracker.handle_call(function.name, &values, &result));
+        self.spend(result.weight() + tracked)?;
         Ok(result)
     }
 

@@ -1,5 +1,7 @@
 //! `printf`: Go's verbs `v s q d x X e f g t T`, with flags, widths and error markers.
 
+use std::ops::Range;
+
 use crate::datum::{Basic, Datum};
 use crate::print::spaced;
 use crate::{Value, float_format};
@@ -10,7 +12,17 @@ const MAX_WIDTH: usize = 1_000_000;
 /// Maximum length of the result.
 const MAX_BYTES: usize = 4 << 20;
 
-pub(super) fn sprintf(mut format: &str, args: &[Datum<'_>]) -> Result<String, String> {
+pub(super) fn sprintf(text: &str, args: &[Datum<'_>]) -> Result<String, String> {
+    format(text, args, |_, _| {})
+}
+
+/// Calls `locate` with each argument and its place in the result. Surplus arguments count as one
+/// missing value.
+pub(crate) fn format(
+    mut format: &str,
+    args: &[Datum<'_>],
+    mut locate: impl FnMut(&Datum<'_>, Range<usize>),
+) -> Result<String, String> {
     let mut out = String::with_capacity(format.len() + 16);
     let mut args = args.iter();
     while let Some((text, mut rest)) = format.split_once('%') {
@@ -20,7 +32,11 @@ pub(super) fn sprintf(mut format: &str, args: &[Datum<'_>]) -> Result<String, St
         let formatted = match chars.next() {
             None => "%!(NOVERB)".to_owned(),
             Some('%') => "%".to_owned(),
-            Some(verb) if let Some(arg) = args.next() => argument(verb, arg, &flags),
+            Some(verb) if let Some(arg) = args.next() => {
+                let formatted = argument(verb, arg, &flags);
+                locate(arg, out.len()..out.len() + formatted.len());
+                formatted
+            }
             Some(verb) => format!("%!{verb}(MISSING)"),
         };
         out.push_str(&formatted);
@@ -33,7 +49,9 @@ pub(super) fn sprintf(mut format: &str, args: &[Datum<'_>]) -> Result<String, St
     if args.len() > 0 {
         let typed = |arg: &Datum<'_>| format!("{}={arg}", arg.type_name());
         let extra = args.map(|arg| if arg.is_nil() { arg.to_string() } else { typed(arg) });
+        let start = out.len();
         out.extend(["%!(EXTRA ", &extra.collect::<Vec<_>>().join(", "), ")"]);
+        locate(&Datum::Missing, start..out.len());
     }
     Ok(out)
 }

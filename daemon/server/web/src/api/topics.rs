@@ -3,7 +3,8 @@
 use std::fmt::Display;
 
 use alert::{
-    EventState, Glob, HandlerName, HandlerSpec, Level, MAX_SPEC_BYTES, Owner, TopicStatus,
+    EventState, Glob, HandlerName, HandlerSpec, Insertions, Level, MAX_SPEC_BYTES, Owner,
+    TopicStatus,
 };
 use app::App;
 use axum::body::Bytes;
@@ -140,6 +141,7 @@ async fn put_event(app: AppState, Path((topic, id)): InTopic, body: Bytes) -> Ap
             level_since: None,
             reading: None,
             why_ended: None,
+            insertions: Insertions::default(),
         };
         audit::record("import", format_args!("alert {id} of topic {topic}"));
         app.member.tell(member::Input::RestoreState { topic, id, state });

@@ -6,10 +6,10 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use alert::{Annotations, Details, Level, ServerInfo, template_value};
+use alert::{Annotations, Details, Insertions, Level, ServerInfo, template_value};
 use jiff::tz::TimeZone;
 use model::{Duration, Fields, Group, Str, Tags, Time};
-use template::{Mode, Object, Template, Value};
+use template::{Insertion, Mode, Object, Template, Value};
 
 use super::Alert;
 use crate::message::PointView;
@@ -190,16 +190,33 @@ impl Templates {
         }
     }
 
-    /// Renders the message, followed by all errors so far.
+    /// Renders the message, followed by all errors so far, and marks the values in it.
     pub(super) fn message(
         &self,
         data: &TemplateData<'_>,
         event: EventData<'_>,
         errors: &mut Vec<String>,
-    ) -> Str {
-        let text = self.message.render(data, errors);
-        let text = text.unwrap_or_else(|| format!("{} is {}", event.id, event.level).into());
-        if errors.is_empty() { text } else { format!("{text} ({})", errors.join("; ")).into() }
+    ) -> (Str, Insertions) {
+        let rendered = match &self.message {
+            Text::Default => None,
+            Text::Constant(text) if errors.is_empty() => {
+                return (text.clone(), Insertions::default());
+            }
+            Text::Constant(text) => Some((text.to_string(), Vec::new())),
+            Text::Template(template) => {
+                template.render_with_insertions(data).map_err(|error| errors.push(error)).ok()
+            }
+        };
+        // The default needs no marks: see `Body::has_plain_message`.
+        let (mut text, mut values) =
+            rendered.unwrap_or_else(|| (format!("{} is {}", event.id, event.level), Vec::new()));
+        if !errors.is_empty() {
+            let start = text.len();
+            text.extend([" (", &errors.join("; "), ")"]);
+            values.push(Insertion { range: start..text.len(), is_html: false });
+        }
+        let insertions = Insertions::new(&text, &values);
+        (text.into(), insertions)
     }
 
     /// An annotation whose template fails is left out.

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use alert::{Body, Correction, Details, Level, TopicLevel, TopicLevels};
+use alert::{Body, Correction, Details, Insertions, Level, TopicLevel, TopicLevels};
 use model::{Fields, Group, Str};
 use rustc_hash::FxHashMap;
 
@@ -164,6 +164,7 @@ impl AlertNode {
         let body = self.correction(difference, subject, out);
         let Some(mut body) = body.filter(|body| body.id == *id) else { return };
         body.message = format!("{id} is {}", body.level).into();
+        body.insertions = Insertions::default();
         body.details = Details::from_plain_text(&body.message);
         if let Some(origin) = origin {
             body.data.annotations = origin.annotations;

@@ -57,7 +57,7 @@ impl Evaluator {
         let id = self.templates.id(&data, &mut state.texts, &mut errors);
         let event = EventData { id: &id, level, duration };
         data.event = Some(event);
-        let message = self.templates.message(&data, event, &mut errors);
+        let (message, insertions) = self.templates.message(&data, event, &mut errors);
         data.message = Some(&message);
         let details = self.templates.details(&data, &mut errors);
         let annotations = self.templates.annotations(&data, &mut errors);
@@ -95,6 +95,7 @@ impl Evaluator {
             position: Position::default(),
             reading: None,
             why_ended: None,
+            insertions,
         };
         (body, errors)
     }
