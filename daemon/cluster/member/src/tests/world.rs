@@ -228,6 +228,15 @@ impl World {
         self.start(n);
     }
 
+    /// Restarts a member with an empty disk and a new ID.
+    pub(super) fn restart_empty(&mut self, n: usize) {
+        self.kill(n);
+        self.nodes[n].rows.clear();
+        self.nodes[n].journal.clear();
+        self.nodes[n].id = member_id(n + 100);
+        self.start(n);
+    }
+
     /// Ends the process at once. Uncommitted writes are lost.
     pub(super) fn kill(&mut self, n: usize) {
         self.nodes[n].member = None;
@@ -357,6 +366,15 @@ impl World {
         Some(self.hosts.iter().position(|at| *at == host).unwrap_or(usize::MAX))
     }
 
+    /// Configured keys are the same on all members, and replace the generated ones.
+    fn have_same_key(&self, one: usize, other: usize) -> bool {
+        self.member(one).key() == self.member(other).key() || {
+            let mut config = Config::new(addresses(one));
+            (self.config)(&mut config);
+            !config.keys.all().is_empty()
+        }
+    }
+
     fn reaches(&self, from: usize, to: usize) -> bool {
         self.nodes.get(to).is_some_and(|node| node.member.is_some())
             && !self.cut.contains(&(from, to))
@@ -444,7 +462,7 @@ impl World {
                 };
                 // A joining member already has the key from its invitation.
                 let open = matches!(call, rpc::Call::Hello | rpc::Call::Join);
-                if !open && self.member(n).key() != self.member(target).key() {
+                if !open && !self.have_same_key(n, target) {
                     let result = Ok(Err(rpc::Refusal::Unauthenticated));
                     let input = Input::Answer { id, result };
                     self.schedule(self.latency, Happening::Input(n, life, input));
