@@ -9,10 +9,10 @@ use dataplane::output::deliver::Deliverer;
 use dataplane::output::deliver::acknowledge::Acknowledger;
 use dataplane::runner::workers::{Job, Worker};
 use gossip::Key;
-use member::{Input, LogLine, Output, Severity};
+use member::{Callee, Input, LogLine, Output, Severity};
 use model::{ClusterId, Str};
 use notify::{Attempt, Handler};
-use platform::system::fault_injection;
+use platform::system::{clock, fault_injection};
 use rpc::{ClusterState, RegisterKey};
 use rules::tasks::shared::SharedChanges;
 use tokio::runtime::{Builder, Handle, Runtime};
@@ -58,6 +58,10 @@ impl Executor for OutputExecutor {
 
     fn disk_has_room(&self) -> bool {
         self.disk.has_room()
+    }
+
+    fn set_peers(&self, peers: Vec<Callee>) {
+        self.deliverer.services.write_log.write().contact.set_peers(clock::instant(), peers);
     }
 
     fn carry_out(&mut self, output: Output) {

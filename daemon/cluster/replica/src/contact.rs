@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::time::Duration;
 
-use member::{Slowness, StallDetector};
+use member::{Callee, Slowness, StallDetector};
 use model::MemberId;
 use rpc::{Call, CompareRequest, LogPage, LogPosition};
 
@@ -17,13 +17,6 @@ use crate::timing::{ARRIVAL_TIME, CALM, COMPARE_INTERVAL, GRACE, MAX_WAIT, NO_AN
 
 /// This many late ticks mean that the member is short of CPU, and was not just paused.
 const SLOW_TICKS: u32 = 3;
-
-/// Another member of the cluster.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Peer {
-    pub id: MemberId,
-    pub is_up: bool,
-}
 
 /// Says if a delivery may go on.
 ///
@@ -39,9 +32,9 @@ pub enum Clearance {
     Abort,
 }
 
-#[derive(Debug, Default)]
+#[derive(Debug)]
 struct PeerContact {
-    is_up: bool,
+    callee: Callee,
     is_slow: bool,
     /// True if the peer could use all of its InfluxDBs when it made its last page.
     has_influxdb: bool,
@@ -60,6 +53,20 @@ struct PeerContact {
 }
 
 impl PeerContact {
+    fn new(callee: Callee) -> Self {
+        Self {
+            callee,
+            is_slow: false,
+            has_influxdb: false,
+            read: None,
+            open: None,
+            failed: None,
+            answered: None,
+            made: None,
+            rests_until: Instant::START,
+        }
+    }
+
     fn answers(&self, now: Instant) -> bool {
         self.failed.is_none() && self.answered.is_some_and(|at| now <= at + GRACE)
     }
@@ -121,14 +128,19 @@ pub struct Contact {
 }
 
 impl Contact {
-    /// Sets the other members of the cluster.
-    pub fn set_peers(&mut self, now: Instant, peers: &[Peer]) {
+    /// Takes [`member::Member::others`]. Call it before carrying out the outputs of the member: a
+    /// task that copied a state without knowing of its peers would consider itself alone.
+    pub fn set_peers(&mut self, now: Instant, peers: Vec<Callee>) {
         if self.peers.is_empty() {
             self.compared = now;
         }
-        self.peers.retain(|id, _| peers.iter().any(|peer| peer.id == *id));
-        for peer in peers {
-            self.peers.entry(peer.id).or_default().is_up = peer.is_up;
+        self.peers.retain(|id, _| peers.iter().any(|peer| peer.member == *id));
+        for callee in peers {
+            if let Some(known) = self.peers.get_mut(&callee.member) {
+                known.callee = callee;
+            } else {
+                self.peers.insert(callee.member, PeerContact::new(callee));
+            }
         }
         if self.peers.is_empty() {
             self.cut_off = None;
@@ -138,14 +150,6 @@ impl Contact {
     /// True if the cluster has other members, whether or not they answer.
     pub fn has_peers(&self) -> bool {
         !self.peers.is_empty()
-    }
-
-    /// True once [`Contact::set_peers`] has listed this member, which can be a tick after a join.
-    ///
-    /// Don't ask a member for a state before that. The task would consider itself alone, and go on
-    /// without the writes that it has missed since the copy.
-    pub fn is_peer(&self, id: MemberId) -> bool {
-        self.peers.contains_key(&id)
     }
 
     pub(crate) fn note_write(&mut self, now: Instant) {
@@ -190,7 +194,7 @@ impl Contact {
         self.stall.as_ref().map_or(Instant::START, |stall| stall.times.end)
     }
 
-    pub(crate) fn tick(&mut self, now: Instant) -> Vec<(MemberId, CompareRequest)> {
+    pub(crate) fn tick(&mut self, now: Instant) -> Vec<(Callee, CompareRequest)> {
         self.note_running(now);
         let previous_tick = self.last_tick.replace(now);
         if previous_tick.is_some_and(|last| last + 2 * COMPARE_INTERVAL < now) {
@@ -209,13 +213,11 @@ impl Contact {
             return Vec::new();
         }
 
-        let idle = self
-            .peers
-            .iter_mut()
-            .filter(|(_, peer)| peer.open.is_none() && peer.rests_until <= now);
-        let begin = |(id, peer): (&MemberId, &mut PeerContact)| {
+        let idle =
+            self.peers.values_mut().filter(|peer| peer.open.is_none() && peer.rests_until <= now);
+        let begin = |peer: &mut PeerContact| {
             peer.open = Some(now);
-            (*id, CompareRequest { after: peer.read, is_writing })
+            (peer.callee.clone(), CompareRequest { after: peer.read, is_writing })
         };
         idle.map(begin).collect()
     }
@@ -240,7 +242,7 @@ impl Contact {
         }
 
         for (id, peer) in &self.peers {
-            if self.is_slow() && peer.is_up && peer.failed.is_none() {
+            if self.is_slow() && peer.callee.is_up && peer.failed.is_none() {
                 slowness.heard_late.insert(*id);
             }
             if peer.is_slow {
@@ -262,7 +264,7 @@ impl Contact {
     }
 
     fn is_any_up(&self) -> bool {
-        self.peers.values().any(|peer| peer.is_up)
+        self.peers.values().any(|peer| peer.callee.is_up)
     }
 
     /// The peers that answer comparisons. Gossip may take longer to find that they are up. A stall
@@ -386,7 +388,9 @@ impl Contact {
     /// True if InfluxDB worked for another member at the last comparison, and that member is still
     /// there.
     pub fn is_influxdb_up_elsewhere(&self) -> bool {
-        self.peers.values().any(|peer| peer.has_influxdb && (peer.is_up || peer.failed.is_none()))
+        self.peers
+            .values()
+            .any(|peer| peer.has_influxdb && (peer.callee.is_up || peer.failed.is_none()))
     }
 
     /// The last time at which this member ceased to be cut off.
@@ -442,14 +446,15 @@ impl Contact {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::tests::{callee, id};
 
     #[test]
     fn a_member_that_has_just_started_forwards_writes_until_a_comparison_fails() {
-        let [first, second] = [1, 2].map(crate::tests::id);
+        let [first, second] = [1, 2].map(id);
         let now = Instant::START;
         let mut contact = Contact::default();
         assert!(contact.may_be_up(first), "before the peers are known");
-        contact.set_peers(now, &[first, second].map(|id| Peer { id, is_up: false }));
+        contact.set_peers(now, vec![callee(1, false), callee(2, false)]);
         assert!(contact.may_be_up(first), "before gossip has found them");
         contact.failed(now, first, now);
         assert!(!contact.may_be_up(first));

@@ -25,7 +25,7 @@ mod write_log;
 mod tests;
 
 pub use catch_up::{Gap, Read, Slice};
-pub use contact::{Clearance, Contact, Peer};
+pub use contact::{Clearance, Contact};
 pub use inbox::Points;
 pub use lag::{Cause, Lag};
 pub use member::Instant;

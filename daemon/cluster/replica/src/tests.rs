@@ -13,10 +13,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use engine::{Definition, Effect, Functions, Plan, Settings};
-use member::{Confirmation, Input, Now};
+use member::{Callee, Confirmation, Input, Now};
 use model::line_protocol::{self, Interner, Precision};
-use model::{Dbrp, MemberId, Time};
-use rpc::{StateReply, WriteKind};
+use model::{BootGeneration, Dbrp, MemberId, Time};
+use rpc::{Header, StateReply, WriteKind};
 
 use crate::*;
 
@@ -83,6 +83,12 @@ struct Cluster {
 
 pub(crate) fn id(n: usize) -> MemberId {
     format!("00000000-0000-4000-8000-{n:012x}").parse().expect("valid")
+}
+
+pub(crate) fn callee(n: usize, is_up: bool) -> Callee {
+    let cluster = "10000000-0000-4000-8000-000000000001".parse().expect("valid");
+    let header = Header { from: id(0), boot: BootGeneration(1), cluster, to: Some(id(n)) };
+    Callee { member: id(n), address: "peer:9091".into(), header, is_up }
 }
 
 fn dbrp() -> Dbrp {
@@ -205,11 +211,10 @@ impl Cluster {
     }
 
     fn compare(&mut self, n: usize) {
-        let peer = |other: usize| Peer { id: id(other), is_up: self.is_up(other) };
         let now = self.now;
-        let peers: Vec<Peer> = self.others(n).map(peer).collect();
-        self.hosts[n].log.contact.set_peers(now, &peers);
-        for (member, request) in self.hosts[n].log.tick(now) {
+        let peers = self.others(n).map(|other| callee(other, self.is_up(other))).collect();
+        self.hosts[n].log.contact.set_peers(now, peers);
+        for (Callee { member, .. }, request) in self.hosts[n].log.tick(now) {
             let other = self.others(n).find(|other| id(*other) == member).expect("a peer");
             let page = self.reaches(n, other).then(|| self.hosts[other].log.serve(now, request));
             self.hosts[n].log.handle_page(now, member, page, |_| false);

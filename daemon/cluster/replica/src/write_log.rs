@@ -13,6 +13,7 @@ mod polling;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use member::Callee;
 use model::{Dbrp, MemberId};
 use rpc::{CompareRequest, LogPage, LogPosition, WriteKind};
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
@@ -190,7 +191,7 @@ impl WriteLog {
     }
 
     /// Returns the comparisons to start. An idle member starts none.
-    pub fn tick(&mut self, now: Instant) -> Vec<(MemberId, CompareRequest)> {
+    pub fn tick(&mut self, now: Instant) -> Vec<(Callee, CompareRequest)> {
         self.expire(now);
         self.contact.tick(now)
     }

@@ -5,7 +5,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use engine::Token;
-use member::Callee;
 use model::line_protocol::Interner;
 use model::{MemberId, Point, Str};
 use notify::Attempt;
@@ -18,8 +17,6 @@ use crate::write::Write;
 
 pub(crate) struct Runner {
     pub(crate) log: WriteLog,
-    /// The other members, as of the last tick.
-    pub(crate) others: Vec<Callee>,
     pub(crate) was_cut_off: bool,
     pub(crate) slowness: member::Slowness,
     pub(crate) needed_checks: bool,
@@ -40,7 +37,6 @@ impl Runner {
     pub(crate) fn new(log: u64) -> Self {
         Self {
             log: WriteLog::new(log),
-            others: Vec::new(),
             was_cut_off: false,
             slowness: member::Slowness::default(),
             needed_checks: false,

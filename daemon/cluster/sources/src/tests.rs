@@ -6,11 +6,11 @@ mod table;
 use std::time::Duration;
 
 use engine::TaskInput;
-use member::Now;
+use member::{Callee, Now};
 use model::line_protocol::{self, Interner, Precision};
-use model::{Dbrp, MemberId, Str, Time};
-use replica::{Peer, WriteLog};
-use rpc::{LogPage, WriteKind};
+use model::{BootGeneration, Dbrp, MemberId, Str, Time};
+use replica::WriteLog;
+use rpc::{Header, LogPage, WriteKind};
 
 use crate::*;
 
@@ -158,7 +158,10 @@ impl Reader {
     fn new() -> Self {
         let mut log = WriteLog::new(1);
         let id: MemberId = "00000000-0000-4000-8000-000000000002".parse().expect("valid");
-        log.contact.set_peers(at(0).into(), &[Peer { id, is_up: true }]);
+        let cluster = "10000000-0000-4000-8000-000000000001".parse().expect("valid");
+        let header = Header { from: id, boot: BootGeneration(1), cluster, to: Some(id) };
+        let peer = Callee { member: id, address: "peer:9091".into(), header, is_up: true };
+        log.contact.set_peers(at(0).into(), vec![peer]);
         Self { sources: sources(&["main"]), log, now: at(0) }
     }
 
@@ -171,7 +174,7 @@ impl Reader {
             for (peer, _) in log.tick((*now).into()) {
                 let page = LogPage { influxdb_up_for: up_elsewhere, ..LogPage::default() };
                 sources.handle_up_elsewhere(*now, up_elsewhere);
-                log.handle_page((*now).into(), peer, Some(page), |_| false);
+                log.handle_page((*now).into(), peer.member, Some(page), |_| false);
             }
             sources.tick(*now, [(dbrp("d"), [None].into())].into(), log);
             while let Some(output) = sources.poll_output() {

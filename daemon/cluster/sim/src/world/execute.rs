@@ -17,6 +17,7 @@ use crate::runner::Job;
 impl World {
     /// Executes all outputs of a process, and schedules its commit and its next wake-up.
     pub(super) fn drain(&mut self, n: usize) {
+        self.publish_peers(n);
         let mut last = None;
         while let Some(output) = self.machines[n].member.as_mut().and_then(Member::poll_output) {
             if let Output::Persist { number, write } = output {

@@ -120,10 +120,6 @@ impl World {
                 return;
             }
         };
-        if !machine.runner.log.contact.is_peer(source.member) {
-            self.later(n, Duration::ZERO, unanswered(Unanswered::Unknown));
-            return;
-        }
         if machine.runner.log.contact.is_silent(source.member) {
             self.later(n, Duration::ZERO, failure);
             return;

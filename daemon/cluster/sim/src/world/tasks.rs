@@ -130,6 +130,7 @@ impl World {
     /// Starts the periodic jobs of a process.
     pub(super) fn start_runner(&mut self, n: usize) {
         if self.data.is_some() {
+            self.publish_peers(n);
             let phase = random_below(&mut self.rng, COMPARE_INTERVAL);
             self.later(n, phase, Job::Compare);
             self.later(n, SNAPSHOT_INTERVAL, Job::Save);

@@ -4,10 +4,10 @@
 
 use std::time::Duration;
 
-use member::{Callee, Input, Now};
+use member::{Input, Now};
 use model::line_protocol::{self, Precision, Selection};
 use model::{Dbrp, Str};
-use replica::{COMPARE_INTERVAL, Instant, Peer, Points};
+use replica::{COMPARE_INTERVAL, Instant, Points};
 use rpc::{LogPage, Request};
 
 use super::World;
@@ -45,25 +45,26 @@ impl World {
         self.run_tasks(n);
     }
 
+    /// Tells the write log about the other members. A world without tasks compares no writes.
+    pub(super) fn publish_peers(&mut self, n: usize) {
+        let now = Instant::from(self.moment(n));
+        let machine = &mut self.machines[n];
+        if let Some(member) = machine.member.as_ref().filter(|_| self.data.is_some()) {
+            machine.runner.log.contact.set_peers(now, member.others());
+        }
+    }
+
     /// Starts the comparisons that are due.
     pub(super) fn compare(&mut self, n: usize) {
         let now = Instant::from(self.moment(n));
         let machine = &mut self.machines[n];
-        let Some(member) = &machine.member else { return };
         for task in machine.runner.tasks.keys() {
             self.observed.beats.note_running(self.now, task);
         }
-        let requests = machine.runner.log.tick(now);
-        let found = member.others();
-        let peer = |other: &Callee| Peer { id: other.member, is_up: other.is_up };
-        machine.runner.log.contact.set_peers(now, &found.iter().map(peer).collect::<Vec<_>>());
-        let others = std::mem::replace(&mut machine.runner.others, found);
-        for (id, request) in requests {
-            let other = others.iter().find(|other| other.member == id);
-            let other = other.expect("the log knows only these members");
+        for (other, request) in machine.runner.log.tick(now) {
             let request = Request::Compare(request);
             let deadline = self.machines[n].runner.log.contact.deadline();
-            self.call_daemon(n, other, request, deadline, Job::Page(id, None));
+            self.call_daemon(n, &other, request, deadline, Job::Page(other.member, None));
         }
         self.later(n, COMPARE_INTERVAL, Job::Compare);
         self.compared(n);

@@ -53,6 +53,8 @@ pub trait Executor: Send + 'static {
     fn member(&self) -> &MemberHandle;
     /// False while so many writes are pending that new events have to wait.
     fn disk_has_room(&self) -> bool;
+    /// Tells the write log that the other members have changed.
+    fn set_peers(&self, peers: Vec<Callee>);
     fn carry_out(&mut self, output: Output);
     /// Ends a round of outputs.
     fn flush(&mut self);
@@ -293,6 +295,7 @@ pub fn start(member: Member, mailbox: Mailbox, executor: impl Executor) {
     let driver = Driver {
         member,
         executor,
+        peers: Arc::default(),
         tickets: BTreeMap::new(),
         rewrites: BTreeMap::new(),
         requests: BTreeMap::new(),
@@ -317,6 +320,8 @@ enum Waiting {
 struct Driver<E> {
     member: Member,
     executor: E,
+    /// The other members, as the executor knows them.
+    peers: Arc<[Callee]>,
     tickets: BTreeMap<Ticket, RunningCommand>,
     rewrites: BTreeMap<Ticket, oneshot::Sender<bool>>,
     requests: BTreeMap<InboundId, oneshot::Sender<Answer>>,
@@ -451,11 +456,17 @@ impl<E: Executor> Driver<E> {
         }
     }
 
-    /// Updates [`MemberHandle::peers`].
-    fn publish_peers(&self) {
+    /// Updates the peers of the write log, and [`MemberHandle::peers`].
+    fn publish_peers(&mut self) {
+        let others = self.member.others();
+        if *self.peers != *others {
+            self.peers = others.as_slice().into();
+            self.executor.set_peers(others);
+        }
+
         let is_in_service =
             [true, false].iter().all(|shares| !self.member.is_out_of_service(*shares));
-        let peers = is_in_service.then(|| self.member.others().into());
+        let peers = is_in_service.then(|| self.peers.clone());
         *self.executor.member().peers.write() = peers;
     }
 

@@ -4,10 +4,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use member::{Callee, Input, Member, Slowness};
+use member::{Callee, Input, Slowness};
 use model::{Dbrp, MemberId};
 use platform::system::clock;
-use replica::{COMPARE_INTERVAL, Peer};
+use replica::COMPARE_INTERVAL;
 use rpc::{Answer, CompareRequest, Refusal, Reply, Request};
 use tokio::task::JoinSet;
 use tokio::time::{MissedTickBehavior, interval};
@@ -33,26 +33,12 @@ impl Comparison {
         let mut ticks = interval(COMPARE_INTERVAL);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let mut calls = JoinSet::new();
-        let mut looks = JoinSet::new();
-        let mut others = Vec::new();
         let mut was_cut_off = false;
         let mut slowness = Slowness::default();
         let mut needed_checks = false;
         loop {
             tokio::select! {
-                _ = ticks.tick() => {
-                    if looks.is_empty() {
-                        let member = self.member.clone();
-                        looks.spawn(async move { member.look(Member::others).await });
-                    }
-                    self.begin(&others, &mut calls);
-                }
-                Some(Ok(Ok(found))) = looks.join_next() => {
-                    let peer = |other: &Callee| Peer { id: other.member, is_up: other.is_up };
-                    others = found;
-                    let peers: Vec<Peer> = others.iter().map(peer).collect();
-                    self.log.write().contact.set_peers(clock::instant(), &peers);
-                }
+                _ = ticks.tick() => self.begin(&mut calls),
                 Some(Ok((from, answer))) = calls.join_next() => self.end(from, answer),
             }
             self.log.compared();
@@ -76,12 +62,10 @@ impl Comparison {
         }
     }
 
-    fn begin(&self, others: &[Callee], calls: &mut JoinSet<(MemberId, Option<Answer>)>) {
+    fn begin(&self, calls: &mut JoinSet<(MemberId, Option<Answer>)>) {
         let requests = self.log.write().tick(clock::instant());
         let deadline = self.log.read().contact.deadline();
-        for (id, request) in requests {
-            let other = others.iter().find(|other| other.member == id);
-            let other = other.expect("the log knows only these members").clone();
+        for (other, request) in requests {
             calls.spawn(compare(self.caller.clone(), other, request, deadline));
         }
     }

@@ -187,9 +187,6 @@ impl Runner {
             Ok(NextSource::Nobody) | Err(_) => return Response::Nobody,
         };
         let from = source.member;
-        if !self.ingest.write_log.read().contact.is_peer(from) {
-            return Response::Unknown;
-        }
         match self.call_for_state(&source, request, deadline).await {
             None => unanswered(from),
             Some(StateReply::Absent) => Response::Absent(from),

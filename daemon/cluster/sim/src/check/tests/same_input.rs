@@ -35,3 +35,12 @@ fn totals_agree_after_a_partition_if_influxdb_gets_a_write_later_than_the_isolat
         assert!(errors.iter().all(|own| *own == errors[0]), "seed {seed}: {errors:?}");
     }
 }
+
+/// Otherwise a task could copy a state, consider itself alone, and go on without later writes.
+#[test]
+fn the_write_log_knows_of_a_join_at_once() {
+    let mut world = World::new(1, 2, Settings::default());
+    world.define_tasks(1);
+    assert!(world.add(0, 1).is_some_and(|result| result.is_ok()));
+    assert!(world.machines.iter().all(|machine| machine.runner.log.contact.has_peers()));
+}
