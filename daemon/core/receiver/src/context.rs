@@ -1,5 +1,7 @@
 //! The input from which a handler builds its request: the event, its options and its section.
 
+pub(crate) mod optional;
+
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -12,6 +14,7 @@ use model::Time;
 use serde_json::{Map, Value as Json};
 use template::{Mode, Object, Template, Value};
 
+use self::optional::is_blank;
 use crate::Options;
 
 /// Accessors return the handler's option or, if that is not set, the key with the same name in its
@@ -57,6 +60,12 @@ impl<'a> Context<'a> {
         if is_plain { escape(&body.message) } else { body.message.to_string() }
     }
 
+    /// Like `marked_up_message`, with the default message in place of a blank one.
+    pub(crate) fn nonempty_markup(&self, escape: fn(&str) -> String) -> String {
+        let message = self.marked_up_message(escape);
+        if is_blank(&message) { escape(&self.nonempty_message()) } else { message }
+    }
+
     pub(crate) fn text(&self, name: &str) -> &'a str {
         match self.options.text(name) {
             "" => self.section.text(name),
@@ -93,9 +102,16 @@ impl<'a> Context<'a> {
         self.options.flag(name) || self.section.flag(name)
     }
 
-    /// Renders the template in the option `name`.
+    /// Renders the template in the option `name`. One that renders blank counts as unset, so the
+    /// result is the section's, or else empty.
     pub(crate) fn rendered(&self, name: &str) -> Result<String, String> {
-        self.render(name, self.text(name))
+        for source in [self.options, self.section] {
+            let text = self.render(name, source.text(name))?;
+            if !is_blank(&text) {
+                return Ok(text);
+            }
+        }
+        Ok(String::new())
     }
 
     /// Renders a template over the event.

@@ -1,7 +1,9 @@
 //! `alerta`: sends alerts to Alerta.
 
-use serde_json::json;
+use alert::Body;
+use serde_json::{Value, json};
 
+use crate::context::optional::{is_blank, without_empty};
 use crate::parameter::{duration, option, template, templates, text, values};
 use crate::service_test::{Sets, sample};
 use crate::{ConfigSection, Context, Form, HandlerKind, HandlerRequest, Http, Script};
@@ -62,50 +64,78 @@ pub(super) static ALERTA: HandlerKind = HandlerKind {
 const TIMEOUT: i64 = 24 * 3600;
 
 fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
-    let data = &c.body().data;
-    let or = |name: &str, default: &str| match c.text(name) {
-        "" => c.render(name, default),
-        text => c.render(name, text),
-    };
-    let list = |name: &str| match c.options.texts(name) {
-        texts if texts.is_empty() => Ok(vec![data.name.to_string()]),
-        texts => texts.into_iter().map(|text| c.render(name, text)).collect(),
-    };
-    let resource = or("resource", "{{ .Name }}")?;
-    let event = or("event", "{{ .ID }}")?;
-    if resource.is_empty() || event.is_empty() {
-        return Err("Resource and Event are required to send an alert".to_owned());
+    let mut alert = alert(c)?;
+    let mut http = post(c, &alert);
+    // By default, Alerta accepts only the environments Production and Development. The environment
+    // is part of an alert's identity, so a server that takes alerts without one still gets those.
+    if alert.get("environment").is_none() {
+        alert["environment"] = "Production".into();
+        http.instead = Some(("environment does not match", Box::new(post(c, &alert))));
     }
-    let severity = c.by_level(["ok", "informational", "warning", "critical"]);
+    Ok(http.into())
+}
+
+fn alert(c: &Context<'_>) -> Result<Value, String> {
+    let Body { id, message, data, .. } = c.body();
+    let name: &str = if is_blank(&data.name) { id } else { &data.name };
+    let or = |option: &str, default: &str| {
+        c.rendered(option).map(|text| if text.is_empty() { default.to_owned() } else { text })
+    };
+    let list = |option: &str| {
+        let texts = c.options.texts(option).into_iter().map(|text| c.render(option, text));
+        let mut texts = texts.collect::<Result<Vec<_>, _>>()?;
+        texts.retain(|text| !is_blank(text));
+        Ok::<_, String>(if texts.is_empty() { vec![name.to_owned()] } else { texts })
+    };
     let timeout = [c.options, c.section].map(|from| from.duration("timeout").0 / 1_000_000_000);
     let timeout = timeout.into_iter().find(|seconds| *seconds > 0).unwrap_or(TIMEOUT);
     let tags: Vec<String> = data.tags.iter().map(|(key, tag)| format!("{key}={tag}")).collect();
-    let mut body = json!({
-        "resource": resource,
-        "event": event,
-        "environment": or("environment", "")?,
-        "severity": severity,
-        "group": or("group", "{{ .Group }}")?,
-        "value": or("value", "")?,
-        "text": &*c.body().message,
+    // Alerta rejects an alert with either character in the name of an attribute.
+    let attributes = c.values("attributes")?.into_iter();
+    let attributes = attributes.map(|(name, value)| (name.replace(['.', '$'], "_"), value));
+    Ok(without_empty(json!({
+        "resource": or("resource", name)?,
+        "event": or("event", id)?,
+        "environment": c.rendered("environment")?,
+        "severity": c.by_level(["ok", "informational", "warning", "critical"]),
+        "group": or("group", &data.group)?,
+        "value": c.rendered("value")?,
+        "text": &**message,
         "origin": c.text("origin"),
         "service": list("service")?,
         "correlate": list("correlate")?,
         "timeout": timeout,
         "tags": tags,
         "rawData": c.result(),
-    });
-    let attributes = c.values("attributes")?;
-    if !attributes.is_empty() {
-        body["attributes"] = attributes.into();
-    }
+        "attributes": without_empty(attributes.collect()),
+    })))
+}
+
+fn post(c: &Context<'_>, alert: &Value) -> Http {
     let url = format!("{}/alert", c.section.text("url").trim_end_matches('/'));
-    let http = Http::json("Alerta", &url, &body);
-    let token = c.text("token");
-    let prefix = c.text("token-prefix");
-    if token.is_empty() {
-        return Ok(http.into());
+    let http = Http::json("Alerta", &url, alert);
+    match (c.text("token-prefix"), c.text("token")) {
+        ("", token) | (_, token @ "") => http.bearer(token),
+        (prefix, token) => http.header("Authorization", &format!("{prefix} {token}")),
     }
-    let prefix = if prefix.is_empty() { "Bearer" } else { prefix };
-    Ok(http.header("Authorization", &format!("{prefix} {token}")).into())
+}
+
+#[cfg(test)]
+mod tests {
+    use alert::Level;
+    use serde_json::json;
+
+    use crate::tests::sent;
+
+    #[test]
+    fn a_server_that_requires_an_environment_gets_production_unless_one_is_set() {
+        let section = json!({"enabled": true, "url": "http://a"});
+        for (options, expect) in [(json!({}), true), (json!({"environment": "lab"}), false)] {
+            let request = sent("alerta", options, &section, Level::Critical);
+            let (first, second) =
+                request.split_once("environment does not match: ").unwrap_or((&request, ""));
+            assert!(!first.contains("Production"), "{request}");
+            assert_eq!(second.contains(r#""environment":"Production""#), expect, "{request}");
+        }
+    }
 }

@@ -3,6 +3,7 @@
 use alert::json;
 use serde_json::{Map, Value};
 
+use crate::context::optional::without_empty;
 use crate::parameter::{option, template, text, values};
 use crate::service_test::{Sets, empty, sample};
 use crate::{ConfigSection, Context, Form, HandlerKind, HandlerRequest, Http, Script, fit};
@@ -61,14 +62,8 @@ fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
     alert.extend(c.values("attributes")?.into_iter().map(|(name, value)| (name, text_of(value))));
     // An unset `host` leaves the tag or attribute of that name.
     let host = c.rendered("host")?;
-    if !host.is_empty() || !alert.contains_key("host") {
+    if !host.is_empty() {
         alert.insert("host".to_owned(), host.into());
-    }
-    // BigPanda drops an alert without a primary property: docs.bigpanda.io/reference/alerts
-    let is_set =
-        |name: &str| alert.get(name).and_then(Value::as_str).is_some_and(|text| !text.is_empty());
-    if !["host", "service", "application", "device", "primary_property"].into_iter().any(is_set) {
-        alert.insert("primary_property".to_owned(), "check".into());
     }
     let own = serde_json::json!({
         "app_key": c.text("app-key"),
@@ -90,7 +85,14 @@ fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
             alert.insert(name.to_owned(), text.into());
         }
     }
-    let http = Http::json("BigPanda", c.url_for("token")?, &alert.into());
+    let mut alert = without_empty(alert.into());
+    // BigPanda drops an alert without a primary property: docs.bigpanda.io/reference/alerts
+    let chosen = alert["primary_property"].as_str();
+    let defaults = ["host", "service", "application", "device"];
+    if !chosen.into_iter().chain(defaults).any(|name| alert.get(name).is_some()) {
+        alert["primary_property"] = "check".into();
+    }
+    let http = Http::json("BigPanda", c.url_for("token")?, &alert);
     Ok(http.bearer(c.section.text("token")).into())
 }
 
@@ -126,16 +128,17 @@ mod tests {
     fn every_alert_has_a_primary_property() {
         let section = json!({"enabled": true, "url": "http://b", "app-key": "k", "token": "t"});
         for (options, host, primary) in [
-            (json!({}), "", Some("check")),
-            (json!({"host": "h"}), "h", None),
-            (json!({"attributes": {"host": "a"}}), "a", None),
-            (json!({"attributes": {"service": "s"}}), "", None),
-            (json!({"primary-property": "task"}), "", Some("task")),
+            (json!({}), None, Some("check")),
+            (json!({"host": "h"}), Some("h"), None),
+            (json!({"attributes": {"host": "a"}}), Some("a"), None),
+            (json!({"attributes": {"service": "s"}}), None, None),
+            (json!({"primary-property": "task"}), None, Some("task")),
+            (json!({"primary-property": "rack"}), None, Some("check")),
         ] {
             let request = sent("bigpanda", options, &section, Level::Critical);
             let body: Value =
                 serde_json::from_str(request.lines().last().expect("a body")).expect("JSON");
-            assert_eq!(body["host"].as_str(), Some(host), "{body}");
+            assert_eq!(body["host"].as_str(), host, "{body}");
             assert_eq!(body["primary_property"].as_str(), primary, "{body}");
         }
     }

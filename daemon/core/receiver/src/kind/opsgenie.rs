@@ -3,6 +3,7 @@
 use alert::Level;
 use serde_json::json;
 
+use crate::context::optional::without_empty;
 use crate::parameter::texts;
 use crate::service_test::{Sets, sample};
 use crate::{ConfigSection, Context, HandlerKind, HandlerRequest, Http, Script};
@@ -39,7 +40,7 @@ pub(super) static OPSGENIE: HandlerKind = HandlerKind {
 
 fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
     let id = &*c.body().id;
-    let message = &*c.body().message;
+    let message = &*c.nonempty_message();
     let (url, level, note) = match c.body().level {
         Level::Ok => ("recovery_url", "RECOVERY", message),
         level => ("url", level.name(), ""),
@@ -57,5 +58,5 @@ fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
         "recipients": c.texts_or("recipients-list", "recipients"),
     });
     let url = format!("{}/", c.section.text(url).trim_end_matches('/'));
-    Ok(Http::json("OpsGenie", &url, &body).into())
+    Ok(Http::json("OpsGenie", &url, &without_empty(body)).into())
 }

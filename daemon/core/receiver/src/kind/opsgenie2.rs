@@ -10,6 +10,7 @@ use base64::engine::general_purpose::URL_SAFE;
 use serde_json::{Value, json};
 use tick::{ArgType, Signature};
 
+use crate::context::optional::{is_blank, without_empty};
 use crate::parameter::{FORWARD_ACKNOWLEDGEMENTS, flag, option, texts};
 use crate::service_test::{Sets, sample};
 use crate::{
@@ -70,18 +71,29 @@ fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
     let alert = alert(c, &alias(c), id, message);
     let mut http = post(c, base_url(c), &alert);
     if ![Level::Ok, c.body().level].contains(&c.event.previous) {
-        let update = |name: &str| Http {
-            method: Method::Put,
-            ..post(c, &action_url(c, name), &json!({name: alert[name]}))
-        };
-        http.then = vec![update("priority"), update("message")];
+        http.then = updates(c, &alert, message);
     }
     Ok(http.into())
 }
 
+/// The requests that show a new level in the open alert.
+fn updates(c: &Context<'_>, alert: &Value, message: &str) -> Vec<Http> {
+    // The integration API of Jira Service Management can only create, acknowledge and close an
+    // alert, and add a note.
+    if base_url(c).contains("/jsm/ops/integration/") {
+        let note = format!("Now {}: {message}", c.body().level);
+        return vec![post(c, &action_url(c, "notes"), &json!({"note": fit(&note, 25_000)}))];
+    }
+    let update = |name: &str| Http {
+        method: Method::Put,
+        ..post(c, &action_url(c, name), &json!({name: alert[name]}))
+    };
+    vec![update("priority"), update("message")]
+}
+
 fn acknowledge(c: &Context<'_>) -> Result<HandlerRequest, String> {
     let body = json!({"source": "Kapacitor", "note": &*c.body().message});
-    Ok(post(c, &action_url(c, "acknowledge"), &body).into())
+    Ok(post(c, &action_url(c, "acknowledge"), &without_empty(body)).into())
 }
 
 fn post(c: &Context<'_>, url: &str, body: &Value) -> Http {
@@ -108,35 +120,40 @@ fn alert(c: &Context<'_>, alias: &str, id: &str, message: &str) -> Value {
     let mut details = json!({
         "Level": c.body().level.name(),
         "Monitoring Tool": "Kapacitor",
-        "Kapacitor Task Name": &*data.name,
+        "Kapacitor Task Name": fit(&data.name, 400),
     });
     // All keys and values together may have 8000 characters.
     let mut room = 7_500_usize;
     for (key, tag) in c.body().rows().iter().flat_map(|row| row.tags.iter()) {
-        let size = if details.get(&**key).is_some() { 0 } else { key.len() + tag.len() };
+        // A tag that replaces a value needs room only for the difference.
+        let size = match details[&**key].as_str() {
+            Some(old) => tag.len().saturating_sub(old.len()),
+            None => key.len() + tag.len(),
+        };
         if size <= room {
             room -= size;
             details[&**key] = Value::from(&**tag);
         }
     }
-    let teams = c.texts_or("teams-list", "teams").into_iter();
-    let users = c.texts_or("recipients-list", "recipients").into_iter();
+    let names = |option, key| c.texts_or(option, key).into_iter().filter(|name| !is_blank(name));
+    let teams = names("teams-list", "teams");
+    let users = names("recipients-list", "recipients");
     let responders = teams
         .map(|name| json!({"type": "team", "name": name}))
         .chain(users.map(|name| json!({"type": "user", "username": name})));
     let description =
         if c.flag("details") { c.body().details().to_string() } else { c.result_text() };
     let title = fit(message, 130);
-    json!({
+    without_empty(json!({
         "message": title,
         "alias": alias,
         "description": fit(&description, 15_000),
         "responders": responders.collect::<Vec<_>>(),
-        "details": details,
+        "details": without_empty(details),
         "entity": fit(id, 512),
         "priority": priority,
         "note": if title == message { "".into() } else { fit(message, 25_000) },
-    })
+    }))
 }
 
 fn refusal(service: &str, status: u16, body: &str) -> String {
@@ -173,6 +190,20 @@ mod tests {
             let puts: Vec<&str> = sent.lines().filter(|line| line.starts_with("Put ")).collect();
             assert_eq!(puts, expect, "from {previous}");
         }
+    }
+
+    #[test]
+    fn jira_gets_a_new_level_as_a_note() {
+        let url = "http://a/jsm/ops/integration/v2/alerts";
+        let section = json!({"enabled": true, "url": url, "api-key": "k"});
+        let event = Event { previous: Level::Warning, ..Event::new("t".into(), Arc::new(body())) };
+        let sent = sent_event("opsgenie2", json!({}), &section, event);
+        let updates: Vec<&str> = sent.lines().filter(|line| line.contains("=alias")).collect();
+        let note = r#"{"note":"Now CRITICAL: kiln:bay=a is CRITICAL"}"#;
+        assert_eq!(
+            updates,
+            [format!("Post {url}/a2lsbjpiYXk9YQ==/notes?identifierType=alias {note}")]
+        );
     }
 
     #[test]

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use serde_json::{Value, json};
 
 use super::bigpanda::text_of;
+use crate::context::optional::{is_empty, without_empty};
 use crate::parameter::{template, text, values};
 use crate::service_test::{Sets, empty, sample};
 use crate::{
@@ -73,20 +74,18 @@ fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
         ("resource", "resource"),
         ("metricName", "metric_name"),
     ] {
-        let text = c.rendered(option)?;
-        if !text.is_empty() {
-            record[name] = fit(&text, TEXT).into();
-        }
+        record[name] = fit(&c.rendered(option)?, TEXT).into();
     }
     let key = c.rendered("messageKey")?;
     let key = if key.is_empty() { &*c.body().id } else { &key };
     record["message_key"] = fit_key(key, 1024).into();
-    let info = c.values("additional_info")?.into_iter().map(|(name, value)| (name, text_of(value)));
-    let info: BTreeMap<String, Value> = info.collect();
+    let info = c.values("additional_info")?.into_iter().filter(|(_, value)| !is_empty(value));
+    let info: BTreeMap<String, Value> = info.map(|(name, value)| (name, text_of(value))).collect();
     if !info.is_empty() {
         record["additional_info"] = json!(info).to_string().into();
     }
-    let http = Http::json("ServiceNow", c.url_for("password")?, &json!({"records": [record]}));
+    let body = json!({"records": [without_empty(record)]});
+    let http = Http::json("ServiceNow", c.url_for("password")?, &body);
     let http = Http { check: Some(check), ..http };
     Ok(http.login(c.text("username"), c.text("password")).into())
 }

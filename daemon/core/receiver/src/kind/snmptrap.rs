@@ -3,9 +3,10 @@
 use serde_json::Value;
 use tick::{ArgType, Signature};
 
+use crate::context::optional::is_blank;
 use crate::parameter::{option, text};
 use crate::service_test::{Sets, sample};
-use crate::{ConfigSection, Context, Form, HandlerKind, HandlerRequest, Options, Script};
+use crate::{ConfigSection, Context, Form, HandlerKind, HandlerRequest, Options, Script, fit};
 
 const S: ArgType = ArgType::String;
 
@@ -67,6 +68,8 @@ const UP_TIME: i128 = 1000;
 const TRAP_OID: &str = "1.3.6.1.6.3.1.1.4.1.0";
 /// The version number of v2c.
 const VERSION: i128 = 1;
+/// The most that a UDP packet can hold.
+const MAX_PACKET_BYTES: usize = 65_507;
 
 fn check(options: &Options) -> Result<(), String> {
     options.need("trap-oid", "you must supply a trap Oid")?;
@@ -92,12 +95,23 @@ fn text_of<'a>(entry: &'a Value, name: &str) -> &'a str {
 }
 
 fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
+    let mut packet = trap(c, usize::MAX)?;
+    if packet.len() > MAX_PACKET_BYTES {
+        // A character takes up to three bytes, which leaves a quarter for everything else.
+        packet = trap(c, (MAX_PACKET_BYTES / 4 / data(c.options).len().max(1)).max(1))?;
+    }
+    Ok(HandlerRequest::Udp { address: c.section.text("addr").to_owned(), packet })
+}
+
+/// Encodes the trap, with at most `most` characters of each value.
+fn trap(c: &Context<'_>, most: usize) -> Result<Vec<u8>, String> {
     let ticks = element(tag::TIME_TICKS, &integer(UP_TIME));
     let mut values =
         vec![binding(UP_TIME_OID, ticks)?, binding(TRAP_OID, identifier(c.text("trap-oid"))?)?];
     for [oid, kind, template] in data(c.options) {
         let text = c.render("data", template)?;
-        let value = typed(kind, &text).map_err(|why| format!("{oid}: {text:?} {why}"))?;
+        let value =
+            typed(kind, &fit(&text, most)).map_err(|why| format!("{oid}: {text:?} {why}"))?;
         values.push(binding(oid, value)?);
     }
     // The request id only distinguishes traps in the receiver's log; traps have no response.
@@ -113,8 +127,7 @@ fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
         element(tag::OCTET_STRING, c.section.text("community").as_bytes()),
         element(tag::TRAP, &pdu.concat()),
     ];
-    let packet = element(tag::SEQUENCE, &message.concat());
-    Ok(HandlerRequest::Udp { address: c.section.text("addr").to_owned(), packet })
+    Ok(element(tag::SEQUENCE, &message.concat()))
 }
 
 fn binding(oid: &str, value: Vec<u8>) -> Result<Vec<u8>, String> {
@@ -130,6 +143,8 @@ fn typed(kind: &str, text: &str) -> Result<Vec<u8>, String> {
     };
     match kind {
         "s" => Ok(element(tag::OCTET_STRING, text.as_bytes())),
+        // A missing tag or field. Receivers find values by position, so NULL keeps its place.
+        _ if is_blank(text) || text == "<no value>" => Ok(element(tag::NULL, &[])),
         "i" => number(tag::INTEGER, i32::MIN.into(), i32::MAX.into()),
         "c" => number(tag::COUNTER64, 0, u64::MAX.into()),
         "t" => number(tag::TIME_TICKS, 0, u32::MAX.into()),
@@ -220,6 +235,12 @@ mod tests {
         let end = "300d06012b0408435249544943414c";
         assert!(packet.starts_with("nms:162\n30") && packet.ends_with(end), "{packet}");
         assert!(packet.contains("02010104047175617"), "{packet}");
+        for missing in ["{{ index .Tags `rack` }}", "{{ index .Fields `load` }}"] {
+            let packet = data("i", missing);
+            assert!(packet.ends_with("300506012b0500"), "{packet}");
+        }
+        let hex_digits = data("s", &"磁".repeat(30_000)).len() - "nms:162\n".len();
+        assert!((40_000..=MAX_PACKET_BYTES).contains(&(hex_digits / 2)), "{hex_digits}");
         let error = data("i", "{{ .Level }}");
         assert!(
             error.starts_with("error: 1.3: \"CRITICAL\" is not a number from -2147483648"),

@@ -2,6 +2,7 @@
 
 use serde_json::json;
 
+use crate::context::optional::without_empty;
 use crate::service_test::{Sets, sample};
 use crate::{ConfigSection, Context, HandlerKind, HandlerRequest, Http, Script};
 
@@ -24,8 +25,8 @@ pub(super) static TALK: HandlerKind = HandlerKind {
 fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
     let body = json!({
         "title": &*c.body().id,
-        "text": &*c.body().message,
+        "text": c.nonempty_message(),
         "authorName": c.section.text("author_name"),
     });
-    Ok(Http::json("Talk", c.section.text("url"), &body).into())
+    Ok(Http::json("Talk", c.section.text("url"), &without_empty(body)).into())
 }

@@ -3,6 +3,7 @@
 use alert::Level;
 use serde_json::{Value, json};
 
+use crate::context::optional::without_empty;
 use crate::parameter::text;
 use crate::service_test::{Sets, empty, sample};
 use crate::{ConfigSection, Context, HandlerKind, HandlerRequest, Http, Rejection, Script, fit};
@@ -40,7 +41,7 @@ fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
         level => level.name(),
     };
     let data = if c.section.flag("json-data") { c.result() } else { c.result_text().into() };
-    let body = json!({
+    let body = without_empty(json!({
         "message_type": level,
         "entity_id": &*c.body().id,
         // help.victorops.com/knowledge-base/incident-fields-glossary
@@ -48,7 +49,7 @@ fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
         "timestamp": c.seconds(),
         "monitoring_tool": "kapacitor",
         "data": data,
-    });
+    }));
     let [url, key] = ["url", "api-key"].map(|name| c.section.text(name));
     let url = format!("{}/{key}/{}", url.trim_end_matches('/'), c.text("routing-key"));
     Ok(Http { check: Some(check), ..Http::json("VictorOps", &url, &body) }.into())

@@ -2,6 +2,7 @@
 
 use serde_json::{Value, json};
 
+use crate::context::optional::is_empty;
 use crate::parameter::{int, template, text, values};
 use crate::service_test::{Sets, empty, sample};
 use crate::{ConfigSection, Context, HandlerKind, HandlerRequest, Http, Rejection, Script, fit};
@@ -78,9 +79,9 @@ fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
     let level = c.by_level(["ok", "info", "warning", "critical"]);
     let severity = c.section.get("severity-map").and_then(|map| map.get(level));
     let summary = c.rendered("summary")?;
-    let summary = if summary.is_empty() { &*c.body().message } else { &summary };
+    let summary = if summary.is_empty() { c.nonempty_message() } else { summary.into() };
     let mut event = json!({
-        "summary": fit(summary, 256),
+        "summary": fit(&summary, 256),
         "severity": severity.cloned().unwrap_or_else(|| level.into()),
     });
     // Zenoss requires the first four, even if they are empty.
@@ -97,7 +98,8 @@ fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
             event[name] = fit(&text, 4096).into();
         }
     }
-    for (name, value) in c.values("customField")? {
+    for (name, value) in c.values("customField")?.into_iter().filter(|(_, value)| !is_empty(value))
+    {
         event[name] = value.as_str().map(field).unwrap_or(value);
     }
     let tid = [c.options, c.section].map(|from| from.int("tid")).into_iter().find(|tid| *tid != 0);
