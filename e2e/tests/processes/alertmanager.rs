@@ -15,6 +15,8 @@ const OVEN: &str = "stream|from().measurement('oven').groupBy('bay')|alert().top
 /// Starts an Alertmanager that sends each change to the pager.
 fn start(program: &Path, directory: &Path, address: SocketAddr, pager: &Receiver) -> Process {
     let config = json!({
+        // Alerts must outlive this timeout, as they have to when all members are down.
+        "global": {"resolve_timeout": "1s"},
         "route": {"receiver": "pager", "group_by": ["bay"], "group_wait": "1s", "group_interval": "1s"},
         "receivers": [{"name": "pager", "webhook_configs": [{"url": pager.url("/")}]}],
     });

@@ -1,8 +1,8 @@
 //! `alertmanager`: sends alerts to Prometheus Alertmanager, using its v2 API.
 //!
-//! Alertmanager identifies an alert by its labels, keeps it only in memory, and ends it after its
-//! `resolve_timeout` unless it is sent again. So this kind always has `notify`, and exists only as
-//! a topic handler.
+//! Alertmanager identifies an alert by its labels, keeps it only in memory, and ends it at its
+//! `endsAt` unless it is sent again. So this kind always has `notify`, and exists only as a topic
+//! handler.
 
 use std::sync::Arc;
 
@@ -10,11 +10,20 @@ use alert::{Body, Event, Level};
 use model::{Duration, Time};
 use serde_json::{Map, Value, json};
 
+use crate::context::optional::without_empty;
 use crate::layout::Page;
 use crate::parameter::option;
 use crate::{Context, Form, HandlerKind, HandlerRequest, Http, Options};
 
 const PATH: &str = "/api/v2/alerts";
+
+/// How long an alert keeps firing without being sent again: an hour of downtime, and some minutes
+/// for the last refresh before it and the first one after it.
+const LIFETIME: Duration = Duration::from_secs(65 * 60);
+
+/// How far an end lies in the past, at least. Alertmanager takes one in its own future for a
+/// refresh, and keeps the rest of the [`LIFETIME`], so this allows for a clock that is ahead.
+const CLOCK_ALLOWANCE: Duration = Duration::from_secs(60);
 
 pub(super) static ALERTMANAGER: HandlerKind = HandlerKind {
     options: &[
@@ -64,18 +73,20 @@ fn alerts_of(c: &Context<'_>) -> Result<Vec<Value>, String> {
     let body = c.body();
     let current = labels(c, body.level)?;
     let previous = labels(c, c.event.previous)?.filter(|labels| Some(labels) != current.as_ref());
-    let alert = |labels, key: &str, time: Time| {
-        // Alertmanager refuses an alert that starts after its timeout, and waits for an end in the
-        // future.
-        let time = time.min(c.now).to_string();
-        let mut alert = json!({"labels": labels, "annotations": annotations(body), key: time});
-        if let Some(url) = Page::from_context(c).alert(body) {
-            alert["generatorURL"] = url.into();
-        }
-        alert
+    let alert = |labels, start: Option<Time>, end: Time| {
+        without_empty(json!({
+            "labels": labels,
+            "annotations": without_empty(annotations(body).into()),
+            "startsAt": start.map(|start| start.to_string()),
+            "endsAt": end.to_string(),
+            "generatorURL": Page::from_context(c).alert(body),
+        }))
     };
-    let firing = current.map(|labels| alert(labels, "startsAt", body.time.minus(body.duration)));
-    let ended = previous.map(|labels| alert(labels, "endsAt", body.time));
+    // Alertmanager refuses an alert that starts after its end.
+    let start = body.time.minus(body.duration).min(c.now);
+    let firing = current.map(|labels| alert(labels, Some(start), c.now.plus(LIFETIME)));
+    let end = body.time.min(c.now.minus(CLOCK_ALLOWANCE));
+    let ended = previous.map(|labels| alert(labels, None, end));
     Ok(firing.into_iter().chain(ended).collect())
 }
 
@@ -133,6 +144,18 @@ mod tests {
         serde_json::from_str(sent.lines().last().expect("a body")).expect("a list")
     }
 
+    fn time_of(alert: &Value, name: &str) -> jiff::Timestamp {
+        alert[name].as_str().expect(name).parse().expect("a time")
+    }
+
+    #[test]
+    fn an_alert_keeps_firing_through_an_hour_of_downtime() {
+        let refresh = ALERTMANAGER.refresh.expect("it is refreshed");
+        let back = NOW.plus(refresh).plus(Duration::from_secs(3600)).plus(refresh);
+        let alerts = sent(json!({}), Level::Critical, body());
+        assert!(time_of(&alerts[0], "endsAt") > back.to_timestamp(), "{alerts:?}");
+    }
+
     #[test]
     fn tags_become_labels_with_valid_names() {
         let mut body = body();
@@ -146,6 +169,7 @@ mod tests {
             },
             "annotations": {"summary": "kiln:bay=a is CRITICAL"},
             "startsAt": "1970-01-01T00:00:01Z",
+            "endsAt": NOW.plus(LIFETIME).to_string(),
             "generatorURL": "https://k.example.com/ui/alert?topic=t&id=kiln%3Abay%3Da&at=1970-01-01T00%3A00%3A01Z",
         });
         assert_eq!(sent(json!({"team": "{{ .Name }}-ops", "floor": 2}), Level::Ok, body), [expect]);
@@ -163,7 +187,7 @@ mod tests {
             (json!({"severity": "page"}), Warning, Critical, "page"),
         ] {
             let show = |alert: &Value| {
-                let ends = if alert["endsAt"].is_string() { " ends" } else { "" };
+                let ends = if time_of(alert, "endsAt") < NOW.to_timestamp() { " ends" } else { "" };
                 format!("{}{ends}", alert["labels"]["severity"].as_str().expect("a severity"))
             };
             let alerts = sent(labels, previous, Body { level, ..body() });
@@ -172,10 +196,12 @@ mod tests {
     }
 
     #[test]
-    fn no_time_lies_in_the_future() {
+    fn no_start_or_recovery_lies_in_the_future() {
         let time = NOW.plus(Duration::from_secs(3600));
         let alerts = sent(json!({}), Level::Warning, Body { time, ..body() });
-        assert_eq!([&alerts[0]["startsAt"], &alerts[1]["endsAt"]], [&json!(NOW.to_string()); 2]);
+        assert_eq!(time_of(&alerts[0], "startsAt"), NOW.to_timestamp());
+        let slow_clock = NOW.minus(Duration::from_secs(30));
+        assert!(time_of(&alerts[1], "endsAt") < slow_clock.to_timestamp(), "{alerts:?}");
     }
 
     #[test]
