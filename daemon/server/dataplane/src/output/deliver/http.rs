@@ -136,10 +136,15 @@ pub(super) fn tls_config(section: &Options) -> Result<Arc<rustls::ClientConfig>,
 /// 429 is a permanent failure.
 pub(super) async fn attempt(client: &reqwest::Client, mut http: Http, secrets: Secrets) -> Outcome {
     let then = std::mem::take(&mut http.then);
-    for request in [http].into_iter().chain(then) {
-        let outcome = attempt_one(client, request, secrets.clone()).await;
-        if outcome != Outcome::Delivered {
-            return outcome;
+    let outcome = attempt_one(client, http, secrets.clone()).await;
+    if outcome != Outcome::Delivered {
+        return outcome;
+    }
+    for request in then {
+        match attempt_one(client, request, secrets.clone()).await {
+            // The service has the alert, even if it lacks the route for an update.
+            Outcome::Delivered | Outcome::Failed { retryable: false, .. } => {}
+            temporary => return temporary,
         }
     }
     Outcome::Delivered

@@ -88,6 +88,7 @@ async fn the_status_and_the_body_decide_whether_a_delivery_is_retried() {
             Http { then: vec![put("204"), put("500"), put("never")], ..post("202") },
             "retryable: true",
         ),
+        (Http { then: vec![put("404"), put("204")], ..post("202") }, "Delivered"),
         (Http { check: Some(check), ..post("zenoss") }, "Zenoss refused"),
     ] {
         let outcome = format!("{:?}", attempt(&client, request, Secrets::default()).await);
@@ -95,6 +96,14 @@ async fn the_status_and_the_body_decide_whether_a_delivery_is_retried() {
     }
     assert_eq!(
         heard.lock().unwrap()[2..],
-        ["POST /202 ", "PUT /204 ", "PUT /500 ", "POST /zenoss "]
+        [
+            "POST /202 ",
+            "PUT /204 ",
+            "PUT /500 ",
+            "POST /202 ",
+            "PUT /404 ",
+            "PUT /204 ",
+            "POST /zenoss "
+        ]
     );
 }
