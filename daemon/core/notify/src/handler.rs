@@ -110,7 +110,17 @@ impl Handler {
 
     /// The number of concurrent first attempts. A log file keeps the order of the topic.
     pub fn parallel(&self) -> usize {
-        if self.action.kind.name == "log" { 1 } else { crate::DeliveryLimits::PARALLEL }
+        match &self.action.kind.limits {
+            _ if self.action.kind.name == "log" => 1,
+            Some(limits) => limits.concurrent,
+            None => crate::DeliveryLimits::PARALLEL,
+        }
+    }
+
+    /// True if a rejected message is never sent again. A program that has failed may still have
+    /// done part of its work.
+    pub fn is_rejection_final(&self) -> bool {
+        self.action.kind.name == "exec"
     }
 
     /// Its `notify` block.

@@ -42,7 +42,7 @@ mod zenoss;
 use model::Duration;
 use tick::Signature;
 
-use crate::{ConfigSection, Context, HandlerRequest, Options, Parameter, Sample};
+use crate::{ConfigSection, Context, HandlerRequest, Options, Parameter, RequestLimits, Sample};
 
 pub static KINDS: &[&HandlerKind] = &[
     &aggregate::AGGREGATE,
@@ -112,6 +112,8 @@ pub struct HandlerKind {
     /// For a receiver that forgets alerts: how often firing alerts are sent again. Such a
     /// handler always has `notify`.
     pub refresh: Option<Duration>,
+    /// The limits that its service documents, if they are the same for all accounts.
+    pub limits: Option<RequestLimits>,
     pub work: Work,
     /// For a pager: builds the request that acknowledges an incident. The event has the incident's
     /// ID, and a note as its message. Such a kind has the option `forward-acknowledgements`.
@@ -161,6 +163,7 @@ impl HandlerKind {
             replaces_section: None,
             test: &[],
             refresh: None,
+            limits: None,
             work,
             acknowledge: None,
         }

@@ -13,6 +13,7 @@ pub mod kind;
 
 mod context;
 mod layout;
+mod limits;
 mod options;
 mod parameter;
 mod request;
@@ -30,6 +31,7 @@ pub use kind::{
     HandlerKind, KINDS, KindError, Render, Script, Work, keeps_incidents, post, sections,
 };
 use layout::{Layout, Markup};
+pub use limits::{Rate, RequestLimits};
 pub use options::Options;
 pub use parameter::{Form, Parameter, whole_number, written_duration};
 pub use request::{

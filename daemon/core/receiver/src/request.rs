@@ -69,6 +69,8 @@ pub struct Mail {
     /// Port 465 uses implicit TLS. Other ports use STARTTLS if the server offers it.
     pub port: u16,
     pub login: Option<MailLogin>,
+    /// How long the connection stays open for another email.
+    pub idle_timeout: Duration,
     pub any_certificate: bool,
     pub from: String,
     /// Recipient addresses.

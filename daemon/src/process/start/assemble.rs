@@ -24,13 +24,16 @@ use dataplane::input::write_log::SharedLog;
 use dataplane::output::deliver::Deliverer;
 use dataplane::output::deliver::acknowledge::Acknowledger;
 use dataplane::output::deliver::crash_guard::CrashGuard;
+use dataplane::output::deliver::exec::Programs;
 use dataplane::output::deliver::http::Clients;
 use dataplane::output::deliver::kafka::Producers;
 use dataplane::output::deliver::latency::DeliveryLatency;
 use dataplane::output::deliver::log_file::Files;
+use dataplane::output::deliver::mail::Sessions;
 use dataplane::output::deliver::mqtt::Publisher;
 use dataplane::output::deliver::oauth::TokenCache;
 use dataplane::output::deliver::services::Services;
+use dataplane::output::deliver::throttle::Throttle;
 use dataplane::output::history_recorder::Recorder;
 use dataplane::runner::effects::TaskBackend;
 use dataplane::runner::sideload::Sideloads;
@@ -334,6 +337,9 @@ fn services(
         hostname: config.hostname.clone(),
         kafka: Producers::default(),
         mqtt: Publisher::default(),
+        smtp: Sessions::default(),
+        programs: Programs::default(),
+        throttle: Throttle::default(),
         tokens: TokenCache::default(),
         crash_guard: CrashGuard::open(&config.data_dir, Instant::now())?,
         files: Arc::new(Files::new(&config.data_dir)),

@@ -6,7 +6,8 @@ use crate::layout::escape_markdown;
 use crate::parameter::{template, text};
 use crate::service_test::{Sets, empty, sample};
 use crate::{
-    ConfigSection, Context, HandlerKind, HandlerRequest, Http, Layout, Markup, Script, fit,
+    ConfigSection, Context, HandlerKind, HandlerRequest, Http, Layout, Markup, Rate, RequestLimits,
+    Script, fit,
 };
 
 pub(super) static DISCORD: HandlerKind = HandlerKind {
@@ -48,6 +49,11 @@ pub(super) static DISCORD: HandlerKind = HandlerKind {
         sample("embed-title", "Kapacitor Alert", Sets::Option("embed-title")),
         sample("time-val", "1970-01-01T00:00:01Z", Sets::Nothing),
     ],
+    // github.com/discord/discord-api-docs/issues/367
+    limits: Some(RequestLimits::with_rates(
+        &["url"],
+        &[Rate::per_seconds(5, 2), Rate::per_seconds(30, 60)],
+    )),
     ..HandlerKind::sender("discord", render)
 };
 

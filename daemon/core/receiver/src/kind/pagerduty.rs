@@ -7,7 +7,10 @@ use serde_json::{Value, json};
 use crate::layout::Page;
 use crate::parameter::{FORWARD_ACKNOWLEDGEMENTS, text};
 use crate::service_test::{Sets, sample};
-use crate::{ConfigSection, Context, HandlerKind, HandlerRequest, Http, Script, fit, fit_key};
+use crate::{
+    ConfigSection, Context, HandlerKind, HandlerRequest, Http, Rate, RequestLimits, Script, fit,
+    fit_key,
+};
 
 /// Maximum length of an `incident_key`.
 const MAX_KEY: usize = 255;
@@ -33,6 +36,8 @@ pub(super) static PAGERDUTY: HandlerKind = HandlerKind {
         sample("level", "CRITICAL", Sets::Level),
     ],
     acknowledge: Some(acknowledge),
+    // community.pagerduty.com/forum/t/monitoring-api-rate-limiting/3318
+    limits: Some(RequestLimits::with_rates(&["service-key"], &[Rate::per_seconds(120, 60)])),
     ..HandlerKind::sender("pagerduty", render)
 };
 

@@ -8,8 +8,8 @@ use crate::layout::annotations;
 use crate::parameter::{FORWARD_ACKNOWLEDGEMENTS, option, text};
 use crate::service_test::{Sets, sample};
 use crate::{
-    ConfigSection, Context, Form, HandlerKind, HandlerRequest, Http, Layout, Script, fit, fit_key,
-    request,
+    ConfigSection, Context, Form, HandlerKind, HandlerRequest, Http, Layout, Rate, RequestLimits,
+    Script, fit, fit_key, request,
 };
 
 const S: ArgType = ArgType::String;
@@ -57,6 +57,8 @@ pub(super) static PAGERDUTY2: HandlerKind = HandlerKind {
         ),
     ],
     acknowledge: Some(acknowledge),
+    // community.pagerduty.com/forum/t/monitoring-api-rate-limiting/3318
+    limits: Some(RequestLimits::with_rates(&["routing-key"], &[Rate::per_seconds(120, 60)])),
     ..HandlerKind::sender("pagerduty2", render)
 };
 

@@ -4,7 +4,10 @@ use serde_json::Value;
 
 use crate::parameter::text;
 use crate::service_test::{Sets, empty, sample};
-use crate::{ConfigSection, Context, HandlerKind, HandlerRequest, Http, Rejection, Script, fit};
+use crate::{
+    ConfigSection, Context, HandlerKind, HandlerRequest, Http, Rejection, RequestLimits, Script,
+    fit,
+};
 
 pub(super) static PUSHOVER: HandlerKind = HandlerKind {
     script: Some(Script::plain("pushover", "PushoverHandler")),
@@ -35,6 +38,13 @@ pub(super) static PUSHOVER: HandlerKind = HandlerKind {
         empty("sound", "sound"),
         sample("level", "CRITICAL", Sets::Level),
     ],
+    // pushover.net/api#friendly
+    limits: Some(RequestLimits {
+        scope: &[],
+        concurrent: 2,
+        rates: &[],
+        pause_after_failure: std::time::Duration::from_secs(5),
+    }),
     ..HandlerKind::sender("pushover", render)
 };
 

@@ -6,8 +6,8 @@ use serde_json::{Value, json};
 use crate::parameter::{option, template, text};
 use crate::service_test::{Sets, empty, sample};
 use crate::{
-    ConfigSection, Context, Form, HandlerKind, HandlerRequest, Http, Layout, Markup, Rejection,
-    Script, fit,
+    ConfigSection, Context, Form, HandlerKind, HandlerRequest, Http, Layout, Markup, Rate,
+    Rejection, RequestLimits, Script, fit,
 };
 
 pub(super) static SLACK: HandlerKind = HandlerKind {
@@ -52,6 +52,12 @@ pub(super) static SLACK: HandlerKind = HandlerKind {
         empty("username", "username"),
         empty("icon-emoji", "icon-emoji"),
     ],
+    // One message per second and channel, with short bursts:
+    // docs.slack.dev/apis/web-api/rate-limits
+    limits: Some(RequestLimits::with_rates(
+        &["url", "token", "channel"],
+        &[Rate::per_seconds(10, 10)],
+    )),
     ..HandlerKind::sender("slack", render)
 };
 

@@ -52,7 +52,7 @@ pub(super) static SMTP: HandlerKind = HandlerKind {
             "to" = List(&[]);
             /// Default recipients, as templates.
             "toTemplates" = List(&[]);
-            /// Has no effect: each email uses a new connection.
+            /// How long a connection stays open for further emails.
             "idle-timeout" = Duration("30s");
         },
         ..ConfigSection::table("smtp", "Alerts by email.")
@@ -125,6 +125,7 @@ fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
         host: server.text("host").to_owned(),
         port: u16::try_from(server.int("port")).unwrap_or_default(),
         login: login(server),
+        idle_timeout: server.duration("idle-timeout"),
         any_certificate: server.flag("no-verify"),
         from: server.text("from").to_owned(),
         to,

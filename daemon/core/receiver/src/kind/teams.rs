@@ -7,8 +7,8 @@ use crate::layout::escape_markdown;
 use crate::parameter::text;
 use crate::service_test::{Sets, empty, sample};
 use crate::{
-    ConfigSection, Context, HandlerKind, HandlerRequest, Http, Layout, Markup, Rejection, Script,
-    fit, head,
+    ConfigSection, Context, HandlerKind, HandlerRequest, Http, Layout, Markup, Rate, Rejection,
+    RequestLimits, Script, fit, head,
 };
 
 pub(super) static TEAMS: HandlerKind = HandlerKind {
@@ -30,6 +30,8 @@ pub(super) static TEAMS: HandlerKind = HandlerKind {
         sample("message", "test teams message", Sets::Message),
         sample("level", "CRITICAL", Sets::Level),
     ],
+    // learn.microsoft.com/microsoftteams/platform/webhooks-and-connectors/how-to/add-incoming-webhook
+    limits: Some(RequestLimits::with_rates(&["channel-url"], &[Rate::per_seconds(4, 1)])),
     ..HandlerKind::sender("teams", render)
 };
 

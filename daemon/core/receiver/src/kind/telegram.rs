@@ -6,7 +6,8 @@ use crate::layout::backslash;
 use crate::parameter::{flag, int, template, text};
 use crate::service_test::{Sets, empty, sample};
 use crate::{
-    ConfigSection, Context, HandlerKind, HandlerRequest, Http, Layout, Markup, Script, fit, request,
+    ConfigSection, Context, HandlerKind, HandlerRequest, Http, Layout, Markup, Rate, RequestLimits,
+    Script, fit, request,
 };
 
 pub(super) static TELEGRAM: HandlerKind = HandlerKind {
@@ -40,6 +41,12 @@ pub(super) static TELEGRAM: HandlerKind = HandlerKind {
         sample("disable-web-page-preview", "false", Sets::Option("disable-web-page-preview")),
         sample("disable-notification", "false", Sets::Option("disable-notification")),
     ],
+    // One message per second and chat, with short bursts, and 20 per minute in a group:
+    // core.telegram.org/bots/faq
+    limits: Some(RequestLimits::with_rates(
+        &["chat-id"],
+        &[Rate::per_seconds(5, 5), Rate::per_seconds(20, 60)],
+    )),
     ..HandlerKind::sender("telegram", render)
 };
 

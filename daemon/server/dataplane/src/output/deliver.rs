@@ -3,18 +3,20 @@
 
 pub mod acknowledge;
 pub mod crash_guard;
-mod exec;
+pub mod exec;
 pub mod http;
 pub mod kafka;
 mod kafka_proxy;
 pub mod latency;
 pub mod log_file;
-mod mail;
+pub mod mail;
 pub mod mqtt;
 pub mod oauth;
 pub mod secrets;
 pub mod services;
+mod shared_by_key;
 mod tcp;
+pub mod throttle;
 mod udp;
 
 use std::collections::BTreeSet;

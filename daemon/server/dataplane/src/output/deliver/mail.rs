@@ -1,7 +1,9 @@
 //! Sends one email. All recipients that the server accepts get it; the outcome lists the others.
 
+mod pool;
 mod session;
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use connect::Guard;
@@ -14,7 +16,8 @@ use tokio::sync::Semaphore;
 use tracing::Instrument as _;
 use uuid::Uuid;
 
-use super::{ATTEMPT_LIMIT, permanent, retryable};
+use super::{permanent, retryable};
+pub use pool::Sessions;
 use session::{Failure, Refused, Server};
 
 /// Maximum size of a word in the subject. A line has at most 998 bytes and is only folded between
@@ -34,7 +37,8 @@ static DEFERRED: Semaphore = Semaphore::const_new(1_000);
 
 /// A mail that is ready to be sent.
 struct Outgoing {
-    server: Server,
+    sessions: Sessions,
+    server: Arc<Server>,
     from: Address,
     text: Vec<u8>,
 }
@@ -42,15 +46,17 @@ struct Outgoing {
 /// `name` is the host name of this member, and `token` the OAuth access token, if the login needs
 /// one.
 pub(super) async fn attempt(
+    sessions: &Sessions,
     name: &str,
     mail: Mail,
     token: Option<String>,
     guard: &Guard,
 ) -> Outcome {
-    deliver(name, mail, token, guard).await.err().unwrap_or(Outcome::Delivered)
+    deliver(sessions, name, mail, token, guard).await.err().unwrap_or(Outcome::Delivered)
 }
 
 async fn deliver(
+    sessions: &Sessions,
     name: &str,
     mail: Mail,
     token: Option<String>,
@@ -69,8 +75,8 @@ async fn deliver(
         return Err(permanent(left_out.join("; ")));
     }
     let text = message(name, &mail, &from, &to).map_err(permanent)?;
-    let server = Server::new(name, mail, token, guard);
-    let outgoing = Outgoing { server, from: from.email, text };
+    let server = Arc::new(Server::new(name, mail, token, guard));
+    let outgoing = Outgoing { sessions: sessions.clone(), server, from: from.email, text };
     let to: Vec<Address> = to.into_iter().map(|mailbox| mailbox.email).collect();
     let refused = outgoing.send(&to).await.map_err(|Failure { is_temporary, text }| {
         if is_temporary { retryable(text) } else { permanent(text) }
@@ -114,10 +120,7 @@ async fn wait_for_retries(outgoing: Outgoing, deferred: Vec<Refused>) -> Vec<Str
 impl Outgoing {
     /// Returns the recipients that the server has refused. Fails if no one has the mail.
     async fn send(&self, to: &[Address]) -> Result<Vec<Refused>, Failure> {
-        let sent =
-            tokio::time::timeout(ATTEMPT_LIMIT, self.server.send(&self.from, to, &self.text));
-        let text = format!("no response within {ATTEMPT_LIMIT:?}");
-        sent.await.unwrap_or(Err(Failure { is_temporary: true, text }))
+        self.sessions.send(&self.server, &self.from, to, &self.text).await
     }
 
     /// Sends the mail to the deferred recipients until all have it. Returns those that never got

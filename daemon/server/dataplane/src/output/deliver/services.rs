@@ -12,13 +12,16 @@ use platform::system::{clock, fault_injection};
 use receiver::{Context, HandlerKind, HandlerRequest, Http, Options, Render, Sections, Work};
 
 use super::crash_guard::CrashGuard;
+use super::exec::Programs;
 use super::http::Clients;
 use super::kafka::Producers;
 use super::latency::DeliveryLatency;
+use super::mail::Sessions;
 use super::mqtt::Publisher;
 use super::oauth::TokenCache;
 use super::secrets::Secrets;
-use super::{ATTEMPT_LIMIT, exec, http, log_file, mail, permanent, retryable, tcp, udp};
+use super::throttle::Throttle;
+use super::{ATTEMPT_LIMIT, http, log_file, mail, permanent, retryable, tcp, udp};
 use crate::cluster::overrides::Overrides;
 use crate::output::history_recorder::Recorder;
 
@@ -31,6 +34,9 @@ pub struct Services {
     pub hostname: String,
     pub kafka: Producers,
     pub mqtt: Publisher,
+    pub smtp: Sessions,
+    pub programs: Programs,
+    pub throttle: Throttle,
     pub tokens: TokenCache,
     pub crash_guard: CrashGuard,
     pub files: Arc<log_file::Files>,
@@ -89,7 +95,7 @@ impl Services {
         let sections = self.sections();
         let attempt = async {
             let section = sections.element(kind, options)?;
-            let request = render(&Context {
+            let context = Context {
                 event,
                 options,
                 section,
@@ -97,9 +103,24 @@ impl Services {
                 external_url: &self.external_url,
                 now: clock::now(),
                 zone: &clock::zone(),
-            })?;
+            };
+            let request = render(&context)?;
             let secrets = Secrets::for_handler(kind, options, section);
-            self.send(request, section, secrets, privileged).await
+            let turn = match &kind.limits {
+                Some(limits) => {
+                    match self.throttle.turn(kind.name, limits, limits.destination(&context)).await
+                    {
+                        Ok(turn) => Some(turn),
+                        Err(busy) => return Ok(busy),
+                    }
+                }
+                None => None,
+            };
+            let outcome = self.send(request, section, secrets, privileged).await?;
+            if let Some(turn) = turn {
+                turn.end(&outcome);
+            }
+            Ok::<_, String>(outcome)
         };
         attempt.await.unwrap_or_else(permanent)
     }
@@ -130,7 +151,10 @@ impl Services {
                 let request = mail.login.as_mut().and_then(|login| login.token_request.take());
                 match self.token(request, section, &secrets).await {
                     // Boxed because this future is much larger than the others.
-                    Ok(token) => Box::pin(mail::attempt(&self.hostname, mail, token, guard)).await,
+                    Ok(token) => {
+                        Box::pin(mail::attempt(&self.smtp, &self.hostname, mail, token, guard))
+                            .await
+                    }
                     Err(failed) => failed,
                 }
             }
@@ -152,7 +176,7 @@ impl Services {
                 }
             }
             HandlerRequest::Exec { program, arguments, input } => {
-                exec::attempt(&program, &arguments, input.as_bytes()).await
+                self.programs.attempt(program, arguments, input).await
             }
             HandlerRequest::File { path, mode, text } => {
                 log_file::attempt(&self.files, log_file::Target { path, privileged }, mode, text)

@@ -1,10 +1,12 @@
-//! One connection to an SMTP server: TLS, the login, and one mail.
+//! One connection to an SMTP server: TLS, the login, and its mails.
 
 use std::net::{IpAddr, SocketAddr};
 use std::os::fd::AsFd as _;
 use std::pin::Pin;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::task::{Context, Poll, ready};
+use std::time::Duration;
 use std::{fmt, io};
 
 use base64::Engine as _;
@@ -19,18 +21,23 @@ use lettre::transport::smtp::commands::{Data, Ehlo, Mail as MailFrom, Rcpt, Star
 use lettre::transport::smtp::extension::{ClientId, Extension, MailParameter};
 use md5::Md5;
 use platform::config::address::join;
-use receiver::{Mail, MailLogin};
+use receiver::Mail;
 use rustls_pki_types::ServerName;
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, ReadBuf};
 use tokio::net::TcpStream;
+use tokio::time::timeout;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 
 /// The port that uses TLS from the start.
 const IMPLICIT_TLS: u16 = 465;
 
-/// Maximum total size of the server's responses; enough for a thousand recipients.
+/// Maximum total size of the server's responses to one mail; enough for a thousand recipients.
 const MAX_RESPONSES: usize = 64 << 10;
+
+/// A session that takes longer to begin another mail, or to end, is dropped. A firewall may have
+/// forgotten its connection.
+const IDLE_RESPONSE_LIMIT: Duration = Duration::from_secs(5);
 
 /// lettre waits for a greeting on each new stream, but a server sends none after STARTTLS.
 const GREETING: &[u8] = b"220 ready\r\n";
@@ -38,14 +45,26 @@ const GREETING: &[u8] = b"220 ready\r\n";
 type Error = Box<dyn std::error::Error + Send + Sync>;
 
 /// A server, and how to log in to it.
+#[derive(PartialEq)]
 pub(super) struct Server {
     host: String,
     port: u16,
     any_certificate: bool,
-    login: Option<MailLogin>,
+    /// User name and password.
+    login: Option<(String, String)>,
     token: Option<String>,
     hello: ClientId,
     guard: Guard,
+    pub(super) idle_timeout: Duration,
+}
+
+/// A connection that is ready for a mail.
+pub(super) struct Session {
+    connection: AsyncSmtpConnection,
+    /// The bytes that the server may still send for the current mail.
+    allowance: Arc<AtomicUsize>,
+    /// The reason if there is a login, but no way to use it.
+    why_anonymous: Option<String>,
 }
 
 /// An error after which no recipient has the mail.
@@ -69,48 +88,85 @@ impl fmt::Display for Refused {
 
 impl Server {
     pub(super) fn new(name: &str, mail: Mail, token: Option<String>, guard: &Guard) -> Self {
-        let Mail { host, port, any_certificate, login, .. } = mail;
+        let Mail { host, port, any_certificate, login, idle_timeout, .. } = mail;
+        let login = login.map(|login| (login.user, login.password));
+        let idle_timeout = idle_timeout.to_std();
         let hello = ClientId::Domain(name.to_owned());
-        Self { host, port, any_certificate, login, token, hello, guard: guard.clone() }
+        Self {
+            host,
+            port,
+            any_certificate,
+            login,
+            token,
+            hello,
+            guard: guard.clone(),
+            idle_timeout,
+        }
     }
 
-    /// Sends a mail, and returns the recipients that the server has refused.
+    /// Sends a mail, in the `idle` session if that still works. Returns the session for further
+    /// mails, and the recipients that the server has refused.
     pub(super) async fn send(
         &self,
+        mut idle: Option<Session>,
         from: &Address,
         to: &[Address],
         text: &[u8],
-    ) -> Result<Vec<Refused>, Failure> {
-        let failed = |error: Error| Failure {
-            is_temporary: !error.downcast_ref().is_some_and(smtp::Error::is_permanent),
-            text: format!(
-                "failed to send email through {}: {}",
-                self.host,
-                connect::causes(&*error)
-            ),
+    ) -> Result<(Session, Vec<Refused>), Failure> {
+        // The server may have closed the session, or may limit its number of mails.
+        if let Some(session) = &mut idle
+            && !matches!(timeout(IDLE_RESPONSE_LIMIT, session.begin(from, to)).await, Ok(Ok(())))
+        {
+            idle = None;
+        }
+        let has_begun = idle.is_some();
+        let mut session = match idle {
+            Some(session) => session,
+            None => self.start_session().await.map_err(|error| self.failure(&error, None))?,
         };
-        let (mut connection, is_encrypted) = self.open().await.map_err(failed)?;
+
+        let sent = async {
+            if !has_begun {
+                session.begin(from, to).await?;
+            }
+            transfer(&mut session.connection, to, text).await
+        };
+        match sent.await {
+            Ok(refused) => Ok((session, refused)),
+            Err(error) => Err(self.failure(&error, session.why_anonymous)),
+        }
+    }
+
+    async fn start_session(&self) -> Result<Session, Error> {
+        let allowance = Arc::new(AtomicUsize::new(MAX_RESPONSES));
+        let (mut connection, is_encrypted) = self.open(&allowance).await?;
         // The server may accept the mail without a login.
-        let why_anonymous = self.log_in(&mut connection, is_encrypted).await.map_err(failed)?;
-        transfer(connection, from, to, text).await.map_err(|error| {
-            let mut failure = failed(error);
-            failure.text.extend(why_anonymous.map(|why| format!(" (not authenticated: {why})")));
-            failure
-        })
+        let why_anonymous = self.log_in(&mut connection, is_encrypted).await?;
+        Ok(Session { connection, allowance, why_anonymous })
+    }
+
+    fn failure(&self, error: &Error, why_anonymous: Option<String>) -> Failure {
+        let mut text =
+            format!("failed to send email through {}: {}", self.host, connect::causes(&**error));
+        text.extend(why_anonymous.map(|why| format!(" (not authenticated: {why})")));
+        Failure { is_temporary: !error.downcast_ref().is_some_and(smtp::Error::is_permanent), text }
     }
 
     /// Returns the connection, and whether it is encrypted.
     ///
     /// The STARTTLS of lettre cannot use our TLS configuration, and refuses old certificates even
     /// with `no-verify`. So we keep a second handle of the socket, and start TLS on that.
-    async fn open(&self) -> Result<(AsyncSmtpConnection, bool), Error> {
+    async fn open(
+        &self,
+        allowance: &Arc<AtomicUsize>,
+    ) -> Result<(AsyncSmtpConnection, bool), Error> {
         let stream = self.guard.connect(&join(&self.host, self.port)).await?;
         if self.port == IMPLICIT_TLS {
             let stream = self.encrypt(stream).await?;
-            return Ok((self.greet(stream).await?, true));
+            return Ok((self.greet(stream, allowance).await?, true));
         }
         let socket = stream.as_fd().try_clone_to_owned()?;
-        let mut plain = self.greet(stream).await?;
+        let mut plain = self.greet(stream, allowance).await?;
         if !plain.can_starttls() {
             return Ok((plain, false));
         }
@@ -119,7 +175,7 @@ impl Server {
         let stream = self.encrypt(TcpStream::from_std(socket.into())?).await?;
         let (reader, writer) = tokio::io::split(stream);
         let stream = tokio::io::join(GREETING.chain(reader), writer);
-        Ok((self.greet(stream).await?, true))
+        Ok((self.greet(stream, allowance).await?, true))
     }
 
     async fn encrypt(&self, stream: TcpStream) -> Result<TlsStream<TcpStream>, Error> {
@@ -130,11 +186,15 @@ impl Server {
     }
 
     /// Reads the server's greeting, and asks for its extensions.
-    async fn greet<S>(&self, stream: S) -> Result<AsyncSmtpConnection, smtp::Error>
+    async fn greet<S>(
+        &self,
+        stream: S,
+        allowance: &Arc<AtomicUsize>,
+    ) -> Result<AsyncSmtpConnection, smtp::Error>
     where
         S: AsyncRead + AsyncWrite + Send + Sync + Unpin + fmt::Debug + 'static,
     {
-        let stream = Box::new(Limited { stream, left: MAX_RESPONSES });
+        let stream = Box::new(Limited { stream, left: Arc::clone(allowance) });
         AsyncSmtpConnection::connect_with_transport(stream, &self.hello).await
     }
 
@@ -144,7 +204,7 @@ impl Server {
         connection: &mut AsyncSmtpConnection,
         is_encrypted: bool,
     ) -> Result<Option<String>, Error> {
-        let Some(MailLogin { user, password, .. }) = &self.login else { return Ok(None) };
+        let Some((user, password)) = &self.login else { return Ok(None) };
         let (mechanisms, secret) = match &self.token {
             Some(token) => (&[Mechanism::Xoauth2][..], token),
             None => (DEFAULT_MECHANISMS, password),
@@ -190,17 +250,27 @@ async fn cram_md5(
     Ok(())
 }
 
-/// Sends the mail and returns the refused recipients. Fails if all are refused.
+impl Session {
+    /// Begins a mail. No recipient can have it yet, so it is safe to begin again after a failure.
+    async fn begin(&mut self, from: &Address, to: &[Address]) -> Result<(), smtp::Error> {
+        self.allowance.store(MAX_RESPONSES, Ordering::Relaxed);
+        let uses_utf8 = to.iter().any(|to| !AsRef::<str>::as_ref(to).is_ascii())
+            && self.connection.server_info().supports_feature(Extension::SmtpUtfEight);
+        let parameters = if uses_utf8 { vec![MailParameter::SmtpUtfEight] } else { Vec::new() };
+        self.connection.command(MailFrom::new(Some(from.clone()), parameters)).await.map(drop)
+    }
+
+    pub(super) async fn close(mut self) {
+        let _ = timeout(IDLE_RESPONSE_LIMIT, self.connection.quit()).await;
+    }
+}
+
+/// Completes a mail that has begun, and returns the refused recipients. Fails if all are refused.
 async fn transfer(
-    mut connection: AsyncSmtpConnection,
-    from: &Address,
+    connection: &mut AsyncSmtpConnection,
     to: &[Address],
     text: &[u8],
 ) -> Result<Vec<Refused>, Error> {
-    let uses_utf8 = to.iter().any(|to| !AsRef::<str>::as_ref(to).is_ascii())
-        && connection.server_info().supports_feature(Extension::SmtpUtfEight);
-    let parameters = if uses_utf8 { vec![MailParameter::SmtpUtfEight] } else { Vec::new() };
-    connection.command(MailFrom::new(Some(from.clone()), parameters)).await?;
     let mut refused = Vec::new();
     for address in to.iter().cloned() {
         match connection.command(Rcpt::new(address.clone(), Vec::new())).await {
@@ -218,7 +288,6 @@ async fn transfer(
     }
     connection.command(Data).await?;
     connection.message(text).await?;
-    let _ = connection.quit().await;
     Ok(refused)
 }
 
@@ -230,7 +299,7 @@ fn is_this_host(host: &str) -> bool {
 #[derive(Debug)]
 struct Limited<S> {
     stream: S,
-    left: usize,
+    left: Arc<AtomicUsize>,
 }
 
 impl<S: AsyncRead + Unpin> AsyncRead for Limited<S> {
@@ -244,7 +313,8 @@ impl<S: AsyncRead + Unpin> AsyncRead for Limited<S> {
         let read = buffer.filled().len() - before;
         let too_much =
             || io::Error::other(format!("the server sent more than {MAX_RESPONSES} bytes"));
-        self.left = self.left.checked_sub(read).ok_or_else(too_much)?;
+        let left = self.left.load(Ordering::Relaxed).checked_sub(read).ok_or_else(too_much)?;
+        self.left.store(left, Ordering::Relaxed);
         Poll::Ready(Ok(()))
     }
 }

@@ -17,10 +17,14 @@ type Heard = Arc<Mutex<Vec<String>>>;
 /// The `offer` of a server that sends an endless line.
 const ENDLESS: &str = "";
 
+/// The `offer` of a server that hangs up on the second mail of a session.
+const ONE_MAIL: &str = "ONEMAIL";
+
 /// Responds to commands until the client disconnects or starts TLS.
 async fn converse(mut stream: impl AsyncBufRead + AsyncWrite + Unpin, offer: &str, heard: &Heard) {
     let mut line = String::new();
     let mut in_text = false;
+    let mut has_mail = false;
     let hello = format!("250-here\r\n250 {offer}");
     while stream.read_line(&mut line).await.is_ok_and(|read| read > 0) {
         let said = std::mem::take(&mut line).trim_end().to_owned();
@@ -38,6 +42,7 @@ async fn converse(mut stream: impl AsyncBufRead + AsyncWrite + Unpin, offer: &st
                 "334 PDE4OTYuNjk3MTcwOTUyQHBvc3RvZmZpY2UucmVzdG9uLm1jaS5uZXQ+"
             }
             "AUTH" => "235 welcome",
+            "MAIL" if offer == ONE_MAIL && has_mail => return,
             "MAIL" if offer.starts_with("AUTH") && count("AUTH") == 0 => "530 log in first",
             "DATA" => "354 go on",
             "RCPT" if said.contains("gone") => "550 unknown",
@@ -45,6 +50,7 @@ async fn converse(mut stream: impl AsyncBufRead + AsyncWrite + Unpin, offer: &st
             "RCPT" if said.contains("late") && count(&said) == 1 => "450 not now",
             _ => "250 fine",
         };
+        has_mail |= said == ".";
         in_text = said == "DATA" || (in_text && said != ".");
         stream.write_all(format!("{answer}\r\n").as_bytes()).await.unwrap();
         if said == "STARTTLS" {
@@ -102,12 +108,22 @@ async fn send_with(
     to: &[&str],
     subject: &str,
 ) -> (Outcome, Vec<String>) {
+    let (port, heard) = serve(any_certificate, offer).await;
+    let mail = mail(port, any_certificate, to, subject);
+    let token = token.map(str::to_owned);
+    let outcome = attempt(&Sessions::default(), "box", mail, token, &Guard::default()).await;
+    let heard = heard.lock().unwrap().clone();
+    (outcome, heard)
+}
+
+/// Starts a server, and returns its port.
+async fn serve(any_certificate: bool, offer: &'static str) -> (u16, Heard) {
     // A client that accepts any certificate must accept an old one, too.
     let tls = acceptor(if any_certificate { 1 } else { 3 });
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let port = listener.local_addr().unwrap().port();
     let heard = Heard::default();
-    let server = tokio::spawn({
+    tokio::spawn({
         let heard = heard.clone();
         async move {
             while let Ok((stream, _)) = listener.accept().await {
@@ -115,7 +131,12 @@ async fn send_with(
             }
         }
     });
-    let mail = Mail {
+    (port, heard)
+}
+
+fn mail(port: u16, any_certificate: bool, to: &[&str], subject: &str) -> Mail {
+    Mail {
+        idle_timeout: model::Duration::from_secs(3600),
         host: "127.0.0.1".to_owned(),
         port,
         login: Some(MailLogin {
@@ -129,11 +150,52 @@ async fn send_with(
         subject: subject.to_owned(),
         html: "<b>hot</b>".to_owned(),
         text: None,
+    }
+}
+
+async fn send_in(sessions: &Sessions, mail: Mail) {
+    assert_eq!(attempt(sessions, "box", mail, None, &Guard::default()).await, Outcome::Delivered);
+}
+
+fn count(heard: &Heard, line: &str) -> usize {
+    heard.lock().unwrap().iter().filter(|said| *said == line).count()
+}
+
+#[tokio::test]
+async fn a_burst_shares_three_sessions() {
+    let (port, heard) = serve(true, "AUTH PLAIN").await;
+    let sessions = Sessions::default();
+    let mails = (0..40).map(|_| send_in(&sessions, mail(port, true, &["a@x"], "hot")));
+    futures::future::join_all(mails).await;
+    assert_eq!((count(&heard, "."), count(&heard, "STARTTLS")), (40, 3));
+}
+
+#[tokio::test]
+async fn a_session_that_the_server_ends_costs_no_mail() {
+    let (port, heard) = serve(true, ONE_MAIL).await;
+    let sessions = Sessions::default();
+    for _ in 0..3 {
+        send_in(&sessions, mail(port, true, &["a@x"], "hot")).await;
+    }
+    assert_eq!((count(&heard, "."), count(&heard, "STARTTLS")), (3, 3));
+}
+
+#[tokio::test]
+async fn a_session_is_not_reused_for_another_login_and_ends_when_idle() {
+    let (port, heard) = serve(true, "8BITMIME").await;
+    let sessions = Sessions::default();
+    let new = || mail(port, true, &["a@x"], "hot");
+    send_in(&sessions, new()).await;
+    send_in(&sessions, Mail { login: None, ..new() }).await;
+    assert_eq!(count(&heard, "STARTTLS"), 2);
+
+    send_in(&sessions, Mail { idle_timeout: model::Duration(1), ..new() }).await;
+    let has_quit = async {
+        while count(&heard, "QUIT") == 0 {
+            tokio::time::sleep(Duration::from_millis(10)).await;
+        }
     };
-    let outcome = attempt("box", mail, token.map(str::to_owned), &Guard::default()).await;
-    server.abort();
-    let heard = heard.lock().unwrap().clone();
-    (outcome, heard)
+    tokio::time::timeout(crate::DEADLINE, has_quit).await.expect("the session ends");
 }
 
 #[tokio::test]
