@@ -83,7 +83,7 @@ pub(super) struct EndedMessage {
     pub(super) message: Message,
     /// True if the receiver has refused both this message and an earlier one since the last report.
     pub(super) is_refused_again: bool,
-    /// Set if the message was delivered. The caller must merge it.
+    /// Set if the message was delivered, or rejected for good. The caller must merge it.
     pub(super) report: Option<Report>,
 }
 
@@ -266,6 +266,7 @@ impl GroupMessages {
         now: Time,
         me: MemberId,
         finished: &Finished,
+        is_rejection_final: bool,
     ) -> Option<EndedMessage> {
         let Finished { handler, end, .. } = finished;
         let queue = QueueId(finished.key);
@@ -277,13 +278,13 @@ impl GroupMessages {
         }
         let mut ended = EndedMessage { message, is_refused_again: false, report: None };
         match end {
-            End::Refused(_) => {
+            End::Refused(_) if !is_rejection_final => {
                 ended.is_refused_again = self.refused.contains(&queue);
                 self.refused.insert(queue);
                 // Someone may repair the key or the address, so the message is tried again.
                 self.postpone(queue, now.plus(REFUSAL_BACK_OFF));
             }
-            End::Delivered => {
+            End::Delivered | End::Refused(_) => {
                 let key =
                     GroupKey::new(&handler.topic, &handler.handler, &ended.message.event.body.id);
                 let after_last = self.reporter.report(key).map(|last| last.at.plus(Duration(1)));

@@ -112,7 +112,10 @@ impl Events {
             return None;
         }
 
-        let record = self.new_record(event, report.handler.clone(), DeliveryState::Sent);
+        let handler = self.handlers.get(&report.handler_name());
+        let may_be_rejected = handler.is_some_and(|handler| handler.is_rejection_final());
+        let state = if may_be_rejected { DeliveryState::Done } else { DeliveryState::Sent };
+        let record = self.new_record(event, report.handler.clone(), state);
         let record = DeliveryRecord { at, member: sender.to_string().into(), ..record };
         Some(if report.group == event.body.id { record } else { record.in_group(&report.group) })
     }

@@ -169,7 +169,10 @@ impl Events {
 
     /// Call this before de-duplication learns that the delivery of a placeholder has ended.
     pub(super) fn message_finished(&mut self, finished: &Finished) {
-        let Some(ended) = self.group_messages.finish(self.now.wall, self.me, finished) else {
+        let handler = self.sender_of(&finished.handler, &finished.event);
+        let is_final = handler.is_some_and(|handler| handler.is_rejection_final());
+        let Some(ended) = self.group_messages.finish(self.now.wall, self.me, finished, is_final)
+        else {
             return;
         };
         let EndedMessage { message, is_refused_again, report } = ended;

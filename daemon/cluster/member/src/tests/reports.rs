@@ -315,6 +315,33 @@ fn a_message_that_is_refused_is_sent_again_now_and_then_until_the_receiver_is_re
 }
 
 #[test]
+fn a_program_that_fails_runs_once_and_leaves_its_alert_to_the_fallback() {
+    for notify in ["", r#", "notify": {}"#] {
+        let mut world = cluster(r#"{"fallback": true}"#);
+        let json = format!(
+            r#"{{"id": "x", "topic": "t", "kind": "exec", "options": {{"prog": "p"}}, "match": "level() == CRITICAL"{notify}}}"#
+        );
+        let spec = Arc::new(HandlerSpec::from_json(json.as_bytes()).expect("JSON"));
+        world.command(1, Command::PutHandler { spec, create: true, file: None }).expect("valid");
+        world.run(5 * SECOND);
+        world.outcome = Outcome::Failed { retryable: false, text: "exit status: 1".into() };
+        raise(&mut world, &ALL, "a1", Level::Critical);
+        world.run(5 * SECOND);
+        world.outcome = Outcome::Delivered;
+        world.run(10 * MINUTE);
+
+        let updates = world.nodes.iter().flat_map(|node| &node.history);
+        let states: Vec<_> = updates
+            .flat_map(|update| &update.deliveries)
+            .map(|delivery| (&*delivery.handler, delivery.state))
+            .collect();
+        let count = |state| states.iter().filter(|other| **other == ("x", state)).count();
+        assert_eq!((count(DeliveryState::Refused), count(DeliveryState::Sent)), (1, 0), "{notify}");
+        assert!(states.contains(&("h", DeliveryState::Sent)), "{notify}");
+    }
+}
+
+#[test]
 fn deleting_a_topic_ends_its_alerts_at_once() {
     let mut world = cluster("{}");
     raise(&mut world, &ALL, "a1", Level::Critical);
