@@ -110,7 +110,8 @@ pub struct Http {
     pub check: Option<BodyCheck>,
     /// A fallback request, sent once if the error message contains the given text.
     pub instead: Option<(&'static str, Box<Http>)>,
-    /// Requests to the same host that follow this one. The delivery succeeds if all of them do.
+    /// Requests to the same host that follow this one, and add to it. The delivery is retried if
+    /// one of them fails temporarily, but it succeeds even if the service rejects them.
     pub then: Vec<Http>,
 }
 

@@ -1,6 +1,7 @@
 //! Tests of kinds and their options. Requests are tested in each kind's file, with [`sent`].
 
 mod markup;
+mod services;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -2,6 +2,7 @@
 
 use serde_json::json;
 
+use crate::context::optional::without_empty;
 use crate::layout::escape_markdown;
 use crate::parameter::{template, text};
 use crate::service_test::{Sets, empty, sample};
@@ -64,27 +65,44 @@ const AVATAR: &str =
 fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
     let color = c.by_level([0x7A_65F2, 0x7A_65F2, 0xF4_8D38, 0xF9_5F53]);
     let time = if c.section.flag("timestamp") { c.body().time.to_string() } else { String::new() };
+    let title = c.rendered("embed-title")?;
     // discord.com/developers/docs/resources/message#embed-object-embed-limits
     let mut embed = json!({
         "color": color,
-        "title": fit(&c.rendered("embed-title")?, 256),
-        "description": fit(&c.marked_up_message(escape_markdown), 4096),
+        "title": fit(&title, 256),
+        "description": fit(&c.nonempty_markup(escape_markdown), 4096),
         "timestamp": time,
     });
     if let Some(layout) = Layout::from_context(c) {
-        if c.text("embed-title").is_empty() {
+        if title.is_empty() {
             embed["title"] = fit(&escape_markdown(&layout.title), 256).into();
             embed["description"] = layout.body(&Markup::MARKDOWN, 4096).into();
         } else {
             embed["description"] = layout.whole(&Markup::MARKDOWN, 4096).into();
         }
     }
-    let body = json!({
-        "username": c.text("username"),
-        "avatar_url": c.text("avatar-url"),
-        "embeds": [embed],
-    });
+    let body = without_empty(json!({
+        "username": username(c.text("username")),
+        "avatar_url": avatar(c.text("avatar-url")),
+        "embeds": [without_empty(embed)],
+    }));
     Ok(Http::json("Discord", &waiting(c.section.text("url")), &body).into())
+}
+
+/// Discord rejects the whole message for a name that it reserves, so the webhook's own is used.
+fn username(name: &str) -> Option<String> {
+    let name = fit(name.trim(), 80);
+    let lower = name.to_lowercase();
+    let is_reserved = ["discord", "clyde"].iter().any(|word| lower.contains(word))
+        || ["everyone", "here"].contains(&&*lower);
+    (!is_reserved).then(|| name.into_owned())
+}
+
+/// The same goes for an avatar that is not a URL of at most 2048 characters.
+fn avatar(url: &str) -> Option<String> {
+    let url = url.trim().replace(' ', "%20");
+    let is_url = url.starts_with("http://") || url.starts_with("https://");
+    (is_url && url.len() <= 2048).then_some(url)
 }
 
 /// Without `wait`, Discord responds before it saves the message, and does not report a failure to
@@ -104,6 +122,21 @@ mod tests {
     use serde_json::json;
 
     use crate::tests::sent;
+
+    #[test]
+    fn a_name_or_an_avatar_that_discord_rejects_is_left_out() {
+        let section = json!({"enabled": true, "default": true, "url": "http://d"});
+        for (option, value, is_sent) in [
+            ("username", "Stratosphere", true),
+            ("username", "My Discord bot", false),
+            ("username", "here", false),
+            ("avatar-url", "https://a/b.png", true),
+            ("avatar-url", "b.png", false),
+        ] {
+            let request = sent("discord", json!({option: value}), &section, Level::Critical);
+            assert_eq!(request.contains(value), is_sent, "{request}");
+        }
+    }
 
     #[test]
     fn a_webhook_is_asked_to_confirm_the_message() {

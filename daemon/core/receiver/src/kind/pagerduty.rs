@@ -4,6 +4,7 @@
 use alert::Level;
 use serde_json::{Value, json};
 
+use crate::context::optional::without_empty;
 use crate::layout::Page;
 use crate::parameter::{FORWARD_ACKNOWLEDGEMENTS, text};
 use crate::service_test::{Sets, sample};
@@ -60,7 +61,7 @@ fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
         "client": "kapacitor",
         "client_url": Page::client_url(c),
     });
-    Ok(post(c, &body))
+    Ok(post(c, body))
 }
 
 fn acknowledge(c: &Context<'_>) -> Result<HandlerRequest, String> {
@@ -70,11 +71,12 @@ fn acknowledge(c: &Context<'_>) -> Result<HandlerRequest, String> {
         "incident_key": fit_key(&c.body().id, MAX_KEY),
         "description": &*c.body().message,
     });
-    Ok(post(c, &body))
+    Ok(post(c, body))
 }
 
-fn post(c: &Context<'_>, body: &Value) -> HandlerRequest {
-    Http { rate_limited: 403, ..Http::json("PagerDuty", c.section.text("url"), body) }.into()
+fn post(c: &Context<'_>, body: Value) -> HandlerRequest {
+    let http = Http::json("PagerDuty", c.section.text("url"), &without_empty(body));
+    Http { rate_limited: 403, ..http }.into()
 }
 
 #[cfg(test)]

@@ -3,6 +3,7 @@
 use serde_json::{Value, json};
 use tick::{ArgType, Signature};
 
+use crate::context::optional::{is_blank, without_empty};
 use crate::layout::Page;
 use crate::layout::annotations;
 use crate::parameter::{FORWARD_ACKNOWLEDGEMENTS, option, text};
@@ -18,6 +19,9 @@ const LINKS: Form = Form::Records(&["href", "text"]);
 /// Maximum number of tags in the details, and maximum characters of a name or a value.
 const MAX_TAGS: usize = 50;
 const MAX_TAG: usize = 200;
+
+/// Maximum length of a link's address or text, which keeps the event below its limit.
+const MAX_LINK: usize = 8_000;
 
 /// Maximum length of a `dedup_key`.
 const MAX_KEY: usize = 255;
@@ -67,21 +71,15 @@ fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
     let action = c.by_level(["resolve", "trigger", "trigger", "trigger"]);
     let severity = c.by_level(["info", "info", "warning", "critical"]);
     let nanos = i128::from(c.body().time.0);
-    let links = c.options.get("links").and_then(Value::as_array).into_iter().flatten();
-    let links = links.map(|link| {
-        let text = |member: &str| c.render("link", link[member].as_str().unwrap_or_default());
-        let href = text("href")?;
-        let text = text("text")?;
-        Ok(json!({"href": &href, "text": if text.is_empty() { &href } else { &text }}))
-    });
-    let mut links = links.collect::<Result<Vec<Value>, String>>()?;
+    let host = data.tags.get("host").filter(|host| !is_blank(host));
+    let mut links = own_links(c)?;
     // An event is limited to 512 KB, so the rows of a very long window are omitted.
     let rows = if c.result_text().len() > 400_000 { Value::Null } else { c.result() };
     let mut details = json!({"result": rows});
     let mut summary = c.nonempty_message();
     if let Some(layout) = Layout::from_context(c) {
-        links
-            .extend(layout.actions.iter().map(|link| json!({"href": link.url, "text": link.text})));
+        let actions = layout.actions.iter();
+        links.extend(actions.filter_map(|action| link(action.url.as_ref()?, &action.text)));
         add_details(&mut details, c, &layout);
         summary = layout.title.into();
     }
@@ -90,22 +88,36 @@ fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
         "routing_key": c.text("routing-key"),
         "event_action": action,
         "dedup_key": fit_key(&c.body().id, MAX_KEY),
-        "payload": {
+        "payload": without_empty(json!({
             "summary": fit(&summary, 1024),
-            "source": data.tags.get("host").map_or("unknown", |host| &**host),
+            "source": fit(host.map_or("unknown", |host| &**host), 255),
             "severity": severity,
             "timestamp": format!("{:.9}", jiff::Timestamp::from_nanosecond(nanos).unwrap_or_default()),
             "class": &*data.task,
-            "component": "",
-            "group": "",
-            "custom_details": details,
-        },
-        "images": null,
-        "links": if links.is_empty() { Value::Null } else { links.into() },
+            "custom_details": without_empty(details),
+        })),
+        "links": links,
         "client": "kapacitor",
-        "client_url": Page::client_url(c),
+        "client_url": Some(Page::client_url(c)).filter(|url| url.len() <= MAX_LINK),
     });
-    Ok(post(c, &body))
+    Ok(post(c, &without_empty(body)))
+}
+
+/// The links in the handler's options.
+fn own_links(c: &Context<'_>) -> Result<Vec<Value>, String> {
+    let mut links = Vec::new();
+    for given in c.options.get("links").and_then(Value::as_array).into_iter().flatten() {
+        let render = |member: &str| c.render("link", given[member].as_str().unwrap_or_default());
+        links.extend(link(&render("href")?, &render("text")?));
+    }
+    Ok(links)
+}
+
+/// `None` without an address, or if it is too long: a truncated one would lead nowhere.
+fn link(href: &str, text: &str) -> Option<Value> {
+    let text = if is_blank(text) { href } else { text };
+    let is_usable = !is_blank(href) && href.len() <= MAX_LINK;
+    is_usable.then(|| json!({"href": href, "text": fit(text, MAX_LINK)}))
 }
 
 fn acknowledge(c: &Context<'_>) -> Result<HandlerRequest, String> {

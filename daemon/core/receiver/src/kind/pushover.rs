@@ -2,6 +2,7 @@
 
 use serde_json::Value;
 
+use crate::context::optional::is_blank;
 use crate::parameter::text;
 use crate::service_test::{Sets, empty, sample};
 use crate::{
@@ -72,7 +73,7 @@ fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
         ("url_title", &*link_title),
         ("sound", c.options.text("sound")),
     ];
-    fields.extend(more.into_iter().filter(|(_, text)| !text.is_empty()));
+    fields.extend(more.into_iter().filter(|(_, text)| !is_blank(text)));
     let http = Http::form("Pushover", c.section.text("url"), &fields);
     Ok(Http { check: Some(check), ..http }.into())
 }

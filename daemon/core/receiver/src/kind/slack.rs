@@ -3,6 +3,7 @@
 use alert::escape_html;
 use serde_json::{Value, json};
 
+use crate::context::optional::without_empty;
 use crate::parameter::{option, template, text};
 use crate::service_test::{Sets, empty, sample};
 use crate::{
@@ -70,7 +71,7 @@ const MRKDWN: Markup = Markup {
 
 fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
     // api.slack.com/changelog/2018-04-truncating-really-long-messages
-    let message = fit(&c.marked_up_message(escape_html), 40_000).into_owned();
+    let message = fit(&c.nonempty_markup(escape_html), 40_000).into_owned();
     let color = c.by_level(["good", "good", "warning", "danger"]);
     let (text, attachment) = match Layout::from_context(c) {
         // Notifications show `text`, so the attachment needs no `fallback` that repeats it.
@@ -88,9 +89,9 @@ fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
         "username": c.text("username"),
         "icon_emoji": c.text("icon-emoji"),
         "text": text,
-        "attachments": [attachment],
+        "attachments": [without_empty(attachment)],
     });
-    let http = Http::json("Slack", c.text("url"), &body).bearer(c.text("token"));
+    let http = Http::json("Slack", c.text("url"), &without_empty(body)).bearer(c.text("token"));
     Ok(Http { check: Some(check), ..http }.into())
 }
 
@@ -138,7 +139,7 @@ mod tests {
         let body = |channel: &str, level: &str, color: &str| {
             format!(
                 "http://s\nContent-Type: application/json\nAuthorization: Bearer t\n\
-                 {{\"channel\":\"{channel}\",\"username\":\"kap\",\"icon_emoji\":\"\",\"text\":\"\",\
+                 {{\"channel\":\"{channel}\",\"username\":\"kap\",\
                  \"attachments\":[{{\"fallback\":\"kiln:bay=a is {level}\",\"color\":\"{color}\",\
                  \"text\":\"kiln:bay=a is {level}\",\"mrkdwn_in\":[\"text\"]}}]}}"
             )

@@ -49,7 +49,7 @@ fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
         ),
         None => (
             format!("{}: [{}]", c.body().level, escape_markdown(&fit(&c.body().id, 500))),
-            fit(&c.marked_up_message(escape_markdown), TEXT).into_owned(),
+            fit(&c.nonempty_markup(escape_markdown), TEXT).into_owned(),
         ),
     };
     // The hosts of Workflows differ by cloud, and keep changing.
