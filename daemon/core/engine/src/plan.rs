@@ -516,6 +516,20 @@ impl Plan {
         Ok(())
     }
 
+    /// Checks the handlers of a script that is being added or changed: see
+    /// [`receiver::Action::check_new`].
+    ///
+    /// # Errors
+    /// The first handler that can't deliver, at the position of its node.
+    pub fn check_new_handlers(&self) -> Result<(), PlanError> {
+        for node in &*self.nodes {
+            for handler in node.get::<Alert>().into_iter().flat_map(|alert| &alert.handlers) {
+                handler.check_new().map_err(|error| PlanError::at(node.pos, error))?;
+            }
+        }
+        Ok(())
+    }
+
     /// The line of the first node that cannot start with these settings.
     pub fn failing_line(&self, settings: &Settings) -> Option<u32> {
         self.ordered().find(|node| node.start(settings, self).is_err()).map(|node| node.pos.line)

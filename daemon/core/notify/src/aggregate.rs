@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use alert::{Body, Details, Event, Level, Positions, SeriesRow, Source};
 use model::{Duration, Str, Time};
+use receiver::Syntax;
 use receiver::kind::aggregate::Summary;
 use template::{Mode, Template};
 
@@ -94,11 +95,7 @@ impl Aggregate {
             if window.count > 0 {
                 window.details.push('\n');
             }
-            if body.has_plain_message() {
-                window.details.push_str(&alert::escape_html(&body.message));
-            } else {
-                window.details.push_str(&body.message);
-            }
+            window.details.push_str(&Syntax::Html.message(body));
             window.rows.extend(rows.iter().cloned());
         } else {
             self.omitted += 1;

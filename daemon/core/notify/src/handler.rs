@@ -91,13 +91,30 @@ impl Handler {
                 "remove changed() from the match: the handler already sends only changes",
             );
         }
-        let group_by = policy.as_ref().and_then(|policy| policy.group_by.as_ref());
-        if let Some((option, tag)) = group_by.and_then(|tags| ungrouped_address_tag(&spec, tags)) {
-            return refuse(&format!(
+        let handler = Self { spec, action, matching, policy };
+        handler.check_grouping(&["channel", "chat-id", "to-templates", "to-field", "url"])?;
+        Ok(handler)
+    }
+
+    /// Checks a handler that is being added or changed: see [`Action::check_new`].
+    ///
+    /// # Errors
+    /// If an option can't be delivered as it's written.
+    pub fn check_new(&self) -> Result<(), HandlerError> {
+        self.action.check_new()?;
+        self.check_grouping(&["to", "teams-list", "recipients-list", "device"])
+    }
+
+    /// Fails if the alerts of one group could have different recipients in one of these options.
+    fn check_grouping(&self, options: &[&'static str]) -> Result<(), HandlerError> {
+        let group_by = self.policy().and_then(|policy| policy.group_by.as_ref());
+        match group_by.and_then(|tags| ungrouped_address_tag(&self.spec, options, tags)) {
+            Some((option, tag)) => Err(InvalidPolicy(format!(
                 "{option} depends on the tag {tag:?}, which may differ within a group: add it to group-by"
-            ));
+            ))
+            .into()),
+            None => Ok(()),
         }
-        Ok(Self { spec, action, matching, policy })
     }
 
     pub fn spec(&self) -> &Arc<HandlerSpec> {
@@ -237,8 +254,12 @@ fn severity_advice(spec: &HandlerSpec) -> Option<String> {
 }
 
 /// The first option that chooses the recipient by a tag that is not among `group_by`, and that tag.
-fn ungrouped_address_tag(spec: &HandlerSpec, group_by: &[Str]) -> Option<(&'static str, String)> {
-    ["channel", "chat-id", "to-templates", "to-field", "url"].into_iter().find_map(|option| {
+fn ungrouped_address_tag(
+    spec: &HandlerSpec,
+    options: &[&'static str],
+    group_by: &[Str],
+) -> Option<(&'static str, String)> {
+    options.iter().find_map(|&option| {
         // `.Tags "team"` or `.Tags.team`, here within JSON.
         let text = spec.options.get(option)?.to_string();
         let names = text.split(".Tags").skip(1).filter_map(|rest| {

@@ -24,6 +24,20 @@ impl Action {
         Ok(Self { kind, options })
     }
 
+    /// Checks a handler that is being added or changed. [`Action::parse`] also loads stored
+    /// handlers, so it has to accept whatever any release has accepted.
+    ///
+    /// # Errors
+    /// [`KindError::Value`] if an option can't be delivered as it's written.
+    pub fn check_new(&self) -> Result<(), KindError> {
+        for option in self.kind.options {
+            if let Some(value) = self.options.get(option.name) {
+                option.check_new(self.kind.name, value).map_err(KindError::Value)?;
+            }
+        }
+        (self.kind.check_new)(&self.options).map_err(KindError::Value)
+    }
+
     /// True if the handler only moves events between topics. Such handlers run on every member and
     /// bypass delivery.
     pub fn is_internal(&self) -> bool {

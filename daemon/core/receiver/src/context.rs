@@ -7,7 +7,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use alert::{
-    AlertData, AlertGroup, Body, Event, GroupedAlert, Level, template_tags, template_value,
+    AlertData, AlertGroup, Body, Event, GroupedAlert, Insertions, Level, template_tags,
+    template_value,
 };
 use jiff::tz::TimeZone;
 use model::Time;
@@ -15,7 +16,8 @@ use serde_json::{Map, Value as Json};
 use template::{Mode, Object, Template, Value};
 
 use self::optional::is_blank;
-use crate::Options;
+use crate::parameter::strings;
+use crate::{HandlerKind, HandlerRequest, Options, Render, Syntax};
 
 /// Accessors return the handler's option or, if that is not set, the key with the same name in its
 /// section of `kapacitor.conf`.
@@ -36,6 +38,42 @@ pub struct Context<'a> {
 }
 
 impl<'a> Context<'a> {
+    /// Builds a request of this kind with `render`, which gets the options with
+    /// [`is_rendered`](crate::Parameter::is_rendered) already rendered.
+    ///
+    /// # Errors
+    /// Those of `render`, which are permanent.
+    pub fn request(&self, kind: &HandlerKind, render: Render) -> Result<HandlerRequest, String> {
+        let mut options = Cow::Borrowed(self.options);
+        for option in kind.options.iter().filter(|option| option.is_rendered) {
+            let Some(value) = self.options.get(option.name) else { continue };
+            if !strings(value).iter().any(|text| text.contains("{{") || is_blank(text)) {
+                continue;
+            }
+            let rendered = self.render_strings(option.name, value);
+            options.to_mut().0.insert(option.name.to_owned(), rendered);
+        }
+        render(&Context { options: &options, ..*self })
+    }
+
+    /// A string that renders blank counts as unset. One that fails as a template stays as it is,
+    /// because it may have been stored as plain text.
+    fn render_strings(&self, name: &str, value: &Json) -> Json {
+        let render = |value| self.render_strings(name, value);
+        match value {
+            Json::String(text) => match self.render(name, text) {
+                Ok(rendered) if is_blank(&rendered) => "".into(),
+                Ok(rendered) => rendered.into(),
+                Err(_) => value.clone(),
+            },
+            Json::Array(items) => items.iter().map(render).collect(),
+            Json::Object(map) => {
+                map.iter().map(|(key, item)| (key.clone(), render(item))).collect()
+            }
+            other => other.clone(),
+        }
+    }
+
     pub(crate) fn body(&self) -> &'a Body {
         &self.event.body
     }
@@ -49,21 +87,20 @@ impl<'a> Context<'a> {
         Cow::Borrowed(&*body.message)
     }
 
-    /// The message for a receiver that reads markup. It is escaped unless it comes from a user's
-    /// template: the handler's template with `notify`, and the script's without.
-    pub(crate) fn marked_up_message(&self, escape: fn(&str) -> String) -> String {
-        let body = self.body();
-        let is_plain = match &self.event.group {
-            Some(group) => !group.has_own_message,
-            None => body.has_plain_message(),
-        };
-        if is_plain { escape(&body.message) } else { body.message.to_string() }
+    /// The message for a receiver that reads markup. All of it is escaped, except for the markup in
+    /// a user's template: the handler's template with `notify`, and the script's without.
+    pub(crate) fn marked_up_message(&self, syntax: Syntax) -> String {
+        match &self.event.group {
+            Some(group) if group.has_own_message => syntax.custom_message(self.body()),
+            Some(_) => syntax.escape(&self.body().message),
+            None => syntax.message(self.body()),
+        }
     }
 
     /// Like `marked_up_message`, with the default message in place of a blank one.
-    pub(crate) fn nonempty_markup(&self, escape: fn(&str) -> String) -> String {
-        let message = self.marked_up_message(escape);
-        if is_blank(&message) { escape(&self.nonempty_message()) } else { message }
+    pub(crate) fn nonempty_markup(&self, syntax: Syntax) -> String {
+        let message = self.marked_up_message(syntax);
+        if is_blank(&message) { syntax.escape(&self.nonempty_message()) } else { message }
     }
 
     pub(crate) fn text(&self, name: &str) -> &'a str {
@@ -194,12 +231,19 @@ pub fn parse_message(text: &str) -> Result<Template, String> {
     Ok(template)
 }
 
-/// Renders a template from [`parse_message`].
+/// Renders a template from [`parse_message`], and marks the values in the result.
 ///
 /// # Errors
 /// If the template fails on this event.
-pub fn render(template: &Template, event: &Arc<Event>, zone: &TimeZone) -> Result<String, String> {
-    template.clone().in_zone(zone.clone()).render(&HandlerData(Arc::clone(event)))
+pub fn render(
+    template: &Template,
+    event: &Arc<Event>,
+    zone: &TimeZone,
+) -> Result<(String, Insertions), String> {
+    let template = template.clone().in_zone(zone.clone());
+    let (text, values) = template.render_with_insertions(&HandlerData(Arc::clone(event)))?;
+    let insertions = Insertions::new(&text, &values);
+    Ok((text, insertions))
 }
 
 /// The data of templates in handler options.

@@ -102,6 +102,9 @@ pub struct HandlerKind {
     pub options: &'static [Parameter],
     /// Validates options that already have the right types.
     pub check: fn(&Options) -> Result<(), String>,
+    /// Rejects more options that can't be delivered: see
+    /// [`Action::check_new`](crate::Action::check_new).
+    pub(crate) check_new: fn(&Options) -> Result<(), String>,
     /// Its section of `kapacitor.conf`, if it has one.
     pub section: Option<ConfigSection>,
     /// A handler that sets this option uses nothing from the section, including its credentials.
@@ -159,6 +162,7 @@ impl HandlerKind {
             script: None,
             options: &[],
             check: |_| Ok(()),
+            check_new: |_| Ok(()),
             section: None,
             replaces_section: None,
             test: &[],

@@ -14,12 +14,14 @@ pub mod kind;
 mod context;
 mod layout;
 mod limits;
+mod mailbox;
 mod options;
 mod parameter;
 mod request;
 mod sections;
 mod service_test;
 mod silence_link;
+mod syntax;
 mod truncate;
 
 #[cfg(test)]
@@ -32,6 +34,7 @@ pub use kind::{
 };
 use layout::{Layout, Markup};
 pub use limits::{Rate, RequestLimits};
+pub use mailbox::Mailbox;
 pub use options::Options;
 pub use parameter::{Form, Parameter, whole_number, written_duration};
 pub use request::{
@@ -40,4 +43,5 @@ pub use request::{
 use schema::ConfigSection;
 pub use sections::Sections;
 use service_test::Sample;
+pub use syntax::Syntax;
 use truncate::{fit, fit_key, head};

@@ -3,6 +3,7 @@
 
 use model::Duration;
 use serde_json::{Map, Value};
+use template::{Mode, Template};
 use tick::{ArgType, Signature};
 
 use crate::context::check_template;
@@ -15,6 +16,9 @@ pub struct Parameter {
     pub form: Form,
     /// The property in scripts. Two parameters with the same name are aliases.
     pub script: Option<Signature>,
+    /// True if its strings are templates although its form is plain text. Stored handlers may have
+    /// any text here, so only new ones are checked, and a template that fails is sent as it is.
+    pub is_rendered: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -47,49 +51,49 @@ const S: ArgType = ArgType::String;
 
 /// `.property('text')`
 pub(crate) const fn text(name: &'static str, property: &'static str) -> Parameter {
-    Parameter { name, form: Form::Text, script: Some(Signature::field(property, S)) }
+    Parameter::new(name, Form::Text, Some(Signature::field(property, S)))
 }
 
 /// `.property('template')`
 pub(crate) const fn template(name: &'static str, property: &'static str) -> Parameter {
-    Parameter { name, form: Form::Template, script: Some(Signature::field(property, S)) }
+    Parameter::new(name, Form::Template, Some(Signature::field(property, S)))
 }
 
 /// `.property('text', …)`
 pub(crate) const fn texts(name: &'static str, property: &'static str) -> Parameter {
-    Parameter { name, form: Form::Texts, script: Some(Signature::variadic(property, &[], S)) }
+    Parameter::new(name, Form::Texts, Some(Signature::variadic(property, &[], S)))
 }
 
 /// `.property('template', …)`
 pub(crate) const fn templates(name: &'static str, property: &'static str) -> Parameter {
-    Parameter { name, form: Form::Templates, script: Some(Signature::variadic(property, &[], S)) }
+    Parameter::new(name, Form::Templates, Some(Signature::variadic(property, &[], S)))
 }
 
 /// `.property(5)`
 pub(crate) const fn int(name: &'static str, property: &'static str) -> Parameter {
-    Parameter { name, form: Form::Int, script: Some(Signature::field(property, ArgType::Int)) }
+    Parameter::new(name, Form::Int, Some(Signature::field(property, ArgType::Int)))
 }
 
 /// `.property(10s)`
 pub(crate) const fn duration(name: &'static str, property: &'static str) -> Parameter {
     let script = Some(Signature::field(property, ArgType::Duration));
-    Parameter { name, form: Form::Duration, script }
+    Parameter::new(name, Form::Duration, script)
 }
 
 /// `.property()`
 pub(crate) const fn flag(name: &'static str, property: &'static str) -> Parameter {
-    Parameter { name, form: Form::Bool, script: Some(Signature::method(property, &[])) }
+    Parameter::new(name, Form::Bool, Some(Signature::method(property, &[])))
 }
 
 /// `.property('name', value)`
 pub(crate) const fn values(name: &'static str, property: &'static str) -> Parameter {
     let script = Some(Signature::method(property, &[S, ArgType::Any]));
-    Parameter { name, form: Form::Values, script }
+    Parameter::new(name, Form::Values, script)
 }
 
 /// An option that scripts cannot set.
 pub(crate) const fn option(name: &'static str, form: Form) -> Parameter {
-    Parameter { name, form, script: None }
+    Parameter::new(name, form, None)
 }
 
 /// The option of pagers that turns on [`HandlerKind::acknowledge`](crate::HandlerKind).
@@ -97,9 +101,18 @@ pub(crate) const FORWARD_ACKNOWLEDGEMENTS: Parameter =
     option("forward-acknowledgements", Form::Bool);
 
 impl Parameter {
+    const fn new(name: &'static str, form: Form, script: Option<Signature>) -> Self {
+        Self { name, form, script, is_rendered: false }
+    }
+
+    /// Sets [`Parameter::is_rendered`].
+    pub(crate) const fn rendered(self) -> Self {
+        Self { is_rendered: true, ..self }
+    }
+
     /// Sets the signature of the script property.
     pub(crate) const fn called(self, script: Signature) -> Self {
-        Self { name: self.name, form: self.form, script: Some(script) }
+        Self { script: Some(script), ..self }
     }
 
     /// Stores the arguments of a script property in `options`.
@@ -175,6 +188,25 @@ impl Parameter {
             matches!(self.form, Form::Template | Form::Templates | Form::Values | Form::Records(_));
         if holds_templates { check_texts(self.name, value) } else { Ok(()) }
     }
+
+    /// Checks the value of a new handler. Errors don't quote plain text, which may be a secret.
+    pub(crate) fn check_new(&self, kind: &str, value: &Value) -> Result<(), String> {
+        let name = self.name;
+        if self.is_rendered {
+            return check_texts(name, value);
+        }
+        if !matches!(self.form, Form::Text | Form::Texts) {
+            return Ok(());
+        }
+        for text in strings(value) {
+            if !reads_fields(text) {
+                check_address(name, text)?;
+            } else if !WITH_OWN_TEMPLATES.contains(&(kind, name)) {
+                return Err(format!("{name} is not a template, and would be sent with its braces"));
+            }
+        }
+        Ok(())
+    }
 }
 
 impl Form {
@@ -202,6 +234,35 @@ impl Form {
             Self::Records(_) => value.as_array()?.iter().find(|item| !item.is_object()),
             _ => None,
         }
+    }
+}
+
+/// The text options that have templates over other data, by kind. Those in the arguments of a
+/// program are for the program.
+const WITH_OWN_TEMPLATES: [(&str, &str); 4] =
+    [("aggregate", "message"), ("exec", "args"), ("kafka", "template"), ("post", "url")];
+
+/// True if the text is meant as a template. A password may contain braces by chance.
+fn reads_fields(text: &str) -> bool {
+    let template = Template::parse("", text, Mode::TextWithJson);
+    template.is_ok_and(|template| !template.reads().is_empty())
+}
+
+/// Checks the URL of a service with the parser of the HTTP client.
+fn check_address(name: &str, text: &str) -> Result<(), String> {
+    if !matches!(name, "url" | "channel-url") || text.is_empty() || text.contains("{{") {
+        return Ok(());
+    }
+    url::Url::parse(text).map(drop).map_err(|why| format!("{name} is not a valid URL: {why}"))
+}
+
+/// All strings in a value.
+pub(crate) fn strings(value: &Value) -> Vec<&str> {
+    match value {
+        Value::String(text) => vec![text],
+        Value::Array(items) => items.iter().flat_map(strings).collect(),
+        Value::Object(members) => members.values().flat_map(strings).collect(),
+        _ => Vec::new(),
     }
 }
 

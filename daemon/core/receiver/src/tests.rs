@@ -1,7 +1,9 @@
 //! Tests of kinds and their options. Requests are tested in each kind's file, with [`sent`].
 
-mod markup;
+pub(crate) mod markup;
+mod new_handlers;
 mod services;
+mod templates;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -79,7 +81,7 @@ fn rendered(
         now: NOW,
         zone,
     };
-    match render(&context) {
+    match context.request(action.kind, render) {
         Ok(request) => shown(request),
         Err(text) => format!("error: {text}"),
     }

@@ -21,7 +21,6 @@ use client::definition::{InvalidDefinition, TaskRequest, TaskStatus};
 use client::folder::{self, HANDLERS, TASKS, TEMPLATES, Unreadable};
 use engine::DefaultIds;
 use model::Dbrp;
-use notify::Handler;
 use tick::{Diagnostic, Var};
 
 use super::import::counted;
@@ -222,7 +221,7 @@ impl Checker {
     fn check_handler(&mut self, source: &Source<'_>, root: &Path) -> Result<(), InvalidDefinition> {
         let spec = Arc::new(handler_file::parse(&source.text)?);
         self.define(source, root, HANDLERS, format!("{}/{}", spec.topic, spec.id))?;
-        let handler = Handler::compile(spec.clone()).map_err(|error| {
+        let handler = handler_file::compile_new(&spec).map_err(|error| {
             let message = folder::hide_options(&spec, error.to_string());
             InvalidDefinition { message, place: error_position::in_handler(&source.text, &error) }
         })?;

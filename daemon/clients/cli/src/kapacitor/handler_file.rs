@@ -2,10 +2,12 @@
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use alert::{HandlerSpec, InvalidSpec, REDACTED};
 use client::definition::InvalidDefinition;
 use client::{folder, secrets};
+use notify::{Handler, HandlerError};
 use receiver::Action;
 
 use super::check::error_position;
@@ -63,6 +65,16 @@ fn read(path: &Path) -> Result<Vec<HandlerSpec>, String> {
     parse(&text)
         .map(|spec| vec![spec])
         .map_err(|error| error_excerpt::headline(&name, &error_position::locate(&text, error)))
+}
+
+/// Compiles a handler as a member does when it's added. The stricter checks need the values of its
+/// secrets, so a handler with references to secrets gets them only from the member.
+pub(super) fn compile_new(spec: &Arc<HandlerSpec>) -> Result<Handler, HandlerError> {
+    let handler = Handler::compile(Arc::clone(spec))?;
+    if spec.secrets.is_empty() {
+        handler.check_new()?;
+    }
+    Ok(handler)
 }
 
 /// Makes a handler valid if it lacks only the values of its secrets.

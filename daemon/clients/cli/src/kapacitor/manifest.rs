@@ -264,6 +264,23 @@ impl Resource {
         Ok(handler_file::with_stand_ins(spec))
     }
 
+    /// Checks the result of [`Self::handler`] as a member checks a new handler. Returns `None` if
+    /// only the stand-ins for its secrets are invalid.
+    pub(super) fn check_new_handler(
+        &self,
+        spec: HandlerSpec,
+    ) -> Result<Option<notify::Handler>, String> {
+        let spec = Arc::new(spec);
+        match handler_file::compile_new(&spec) {
+            Ok(handler) => Ok(Some(handler)),
+            Err(_) if !spec.secrets.is_empty() => Ok(None),
+            Err(error) => {
+                let message = folder::hide_options(&spec, format!("spec.options: {error}"));
+                Err(self.spec_error(InvalidDefinition::key("options", message)))
+            }
+        }
+    }
+
     /// Fails if YAML has read a value of the map at this key of the spec as a comment.
     fn check_lost_values(&self, key: &str) -> Result<(), String> {
         let Some(map) = self.spec()[key].as_object() else { return Ok(()) };

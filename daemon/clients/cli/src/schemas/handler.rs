@@ -241,12 +241,14 @@ fn value(form: Form) -> Json {
 }
 
 fn describe(kind: &HandlerKind, option: &Parameter) -> String {
-    let form = match option.form {
-        Form::Template => "Supports templates, such as `{{ .Tags.host }}`.",
-        Form::Templates | Form::Values | Form::Records(_) => {
+    let form = match (option.form, option.is_rendered) {
+        (Form::Template, _) | (Form::Text, true) => {
+            "Supports templates, such as `{{ .Tags.host }}`."
+        }
+        (Form::Templates | Form::Values | Form::Records(_), _) | (_, true) => {
             "String values support templates, such as `{{ .Tags.host }}`."
         }
-        Form::Duration => "Use a duration such as 30s, or a number of nanoseconds.",
+        (Form::Duration, _) => "Use a duration such as 30s, or a number of nanoseconds.",
         _ => "",
     };
     format!("{} {form}", meaning(kind, option.name)).trim_end().to_owned()

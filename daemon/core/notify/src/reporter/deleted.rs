@@ -63,7 +63,9 @@ impl Reporter {
             message::compose(facts, self.resolver(group)?.handler.policy()?, group, &self.zone)?;
         let text =
             format!("The handler {} was deleted. Its alerts may still be firing.", group.handler);
-        Arc::make_mut(&mut last.event.body).message = text.into();
+        let body = Arc::make_mut(&mut last.event.body);
+        body.message = text.into();
+        body.insertions = alert::Insertions::whole();
         Arc::make_mut(last.event.group.as_mut()?).has_own_message = true;
         Some(last)
     }

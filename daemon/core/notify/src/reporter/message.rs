@@ -4,7 +4,8 @@ use std::cmp::Reverse;
 use std::sync::Arc;
 
 use alert::{
-    AlertGroup, Body, Details, Event, GroupedAlert, Level, Occasion, Report, ReportedAlert,
+    AlertGroup, Body, Details, Event, GroupedAlert, Insertions, Level, Occasion, Report,
+    ReportedAlert,
 };
 use jiff::tz::TimeZone;
 use model::{Duration, Str, Tags, Time};
@@ -133,7 +134,9 @@ pub(super) fn compose(
         }
     };
     event.previous = group.level;
-    Arc::make_mut(&mut event.body).message = content.message(zone);
+    let body = Arc::make_mut(&mut event.body);
+    body.message = content.message(zone);
+    body.insertions = Insertions::whole();
     event.group = Some(Arc::new(content));
 
     // A template that fails must not cost the message, so the default text stays then.
@@ -141,8 +144,10 @@ pub(super) fn compose(
         .message
         .as_ref()
         .map(|template| receiver::render(template, &Arc::new(event.clone()), zone));
-    if let Some(Ok(text)) = own {
-        Arc::make_mut(&mut event.body).message = text.into();
+    if let Some(Ok((text, insertions))) = own {
+        let body = Arc::make_mut(&mut event.body);
+        body.message = text.into();
+        body.insertions = insertions;
     }
     Some(Message { event, news, report })
 }

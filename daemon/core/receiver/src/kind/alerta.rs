@@ -18,7 +18,7 @@ pub(super) static ALERTA: HandlerKind = HandlerKind {
         template("environment", "environment"),
         template("group", "group"),
         template("value", "value"),
-        text("origin", "origin"),
+        text("origin", "origin").rendered(),
         templates("service", "services"),
         templates("correlate", "correlated"),
         values("attributes", "attribute"),

@@ -8,15 +8,15 @@ use crate::parameter::{template, text};
 use crate::service_test::{Sets, empty, sample};
 use crate::{
     ConfigSection, Context, HandlerKind, HandlerRequest, Http, Layout, Markup, Rate, RequestLimits,
-    Script, fit,
+    Script, Syntax, fit,
 };
 
 pub(super) static DISCORD: HandlerKind = HandlerKind {
     script: Some(Script::plain("discord", "DiscordHandler")),
     options: &[
         text("workspace", "workspace"),
-        text("username", "username"),
-        text("avatar-url", "avatarURL"),
+        text("username", "username").rendered(),
+        text("avatar-url", "avatarURL").rendered(),
         template("embed-title", "embedTitle"),
     ],
     section: Some(ConfigSection {
@@ -70,7 +70,7 @@ fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
     let mut embed = json!({
         "color": color,
         "title": fit(&title, 256),
-        "description": fit(&c.nonempty_markup(escape_markdown), 4096),
+        "description": fit(&c.nonempty_markup(Syntax::Markdown), 4096),
         "timestamp": time,
     });
     if let Some(layout) = Layout::from_context(c) {

@@ -5,7 +5,7 @@ use serde_json::json;
 
 use crate::parameter::text;
 use crate::service_test::{Sets, empty, sample};
-use crate::{ConfigSection, Context, HandlerKind, HandlerRequest, Http, Script};
+use crate::{ConfigSection, Context, HandlerKind, HandlerRequest, Http, Script, Syntax};
 
 pub(super) static HIPCHAT: HandlerKind = HandlerKind {
     script: Some(Script::plain("hipChat", "HipChatHandler")),
@@ -30,7 +30,7 @@ pub(super) static HIPCHAT: HandlerKind = HandlerKind {
 fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
     let color = c.by_level(["green", "green", "yellow", "red"]);
     // The default format of a notification is HTML.
-    let message = c.nonempty_markup(alert::escape_html);
+    let message = c.nonempty_markup(Syntax::Html);
     let body = json!({"from": "kapacitor", "color": color, "message": message, "notify": true});
     let url = c.section.text("url").trim_end_matches('/');
     let url = format!("{url}/{}/notification?auth_token={}", c.text("room"), c.text("token"));

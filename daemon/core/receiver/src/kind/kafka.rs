@@ -21,6 +21,7 @@ pub(super) static KAFKA: HandlerKind = HandlerKind {
         text("partitionAlgorithm", "partitionHashAlgorithm"),
     ],
     check: |options| AlertData::check_template("template", options.text("template"), Mode::Text),
+    check_new: check_topic,
     section: Some(ConfigSection {
         selector: "cluster",
         check: check_cluster,
@@ -79,6 +80,17 @@ pub(super) static KAFKA: HandlerKind = HandlerKind {
 
 /// Supported SASL mechanisms.
 const MECHANISMS: &[&str] = &["", "PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512", "OAUTHBEARER"];
+
+/// Kafka's own rule for the name of a topic.
+fn check_topic(options: &Options) -> Result<(), String> {
+    options.need("topic", "topic must not be empty")?;
+    let topic = options.text("topic");
+    let is_allowed = |c: char| c.is_ascii_alphanumeric() || "._-".contains(c);
+    if topic.len() > 249 || !topic.chars().all(is_allowed) {
+        return Err(format!("invalid topic {topic:?}: use up to 249 letters, digits, ., _ and -"));
+    }
+    Ok(())
+}
 
 fn check_cluster(element: &Options) -> Result<(), String> {
     if element.texts("brokers").is_empty() {

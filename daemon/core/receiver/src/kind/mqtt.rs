@@ -62,6 +62,9 @@ pub(super) static MQTT: HandlerKind = HandlerKind {
 const DEFAULT_PORT: u16 = 1883;
 const DEFAULT_TLS_PORT: u16 = 8883;
 
+/// Maximum size of a topic, in bytes.
+const MAX_TOPIC: usize = 65_535;
+
 /// Returns host, port, and true for TLS.
 fn address(section: &Options) -> Result<(String, u16, bool), String> {
     let url = section.text("url");
@@ -74,6 +77,13 @@ fn address(section: &Options) -> Result<(String, u16, bool), String> {
     let is_encrypted = match scheme {
         "tcp" | "mqtt" => false,
         "ssl" | "tls" | "mqtts" | "tcps" => true,
+        "ws" | "wss" => {
+            return Err(
+                "MQTT over WebSockets is not supported: use the broker's tcp:// or ssl:// \
+                        listener"
+                    .to_owned(),
+            );
+        }
         _ => return Err(wrong()),
     };
     let place = rest.trim_end_matches('/');
@@ -96,11 +106,26 @@ fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
         is_encrypted,
         client: if client.is_empty() { name } else { client }.to_owned(),
         login: (!user.is_empty()).then(|| (user.to_owned(), password.to_owned())),
-        topic: c.rendered("topic")?,
+        topic: publishable(&c.rendered("topic")?, c.text("topic")),
         quality: c.options.int("qos").min(2) as u8,
         is_retained: c.options.flag("retained"),
         payload: c.body().message.to_string(),
     }))
+}
+
+/// Replaces with `_` whatever makes a broker refuse a topic: see sections 1.5.3 and 4.7 of the
+/// MQTT 3.1.1 specification.
+fn publishable(topic: &str, template: &str) -> String {
+    let is_noncharacter =
+        |c: char| matches!(c, '\u{fdd0}'..='\u{fdef}') || u32::from(c) & 0xfffe == 0xfffe;
+    let is_refused = |c: char| matches!(c, '#' | '+') || c.is_control() || is_noncharacter(c);
+    let topic = topic[..topic.floor_char_boundary(MAX_TOPIC)].replace(is_refused, "_");
+    match topic.strip_prefix('$') {
+        // Such topics are the broker's own. An author may mean one, but a tag can't.
+        Some(rest) if !template.starts_with('$') => format!("_{rest}"),
+        _ if topic.is_empty() => "_".to_owned(),
+        _ => topic,
+    }
 }
 
 #[cfg(test)]
@@ -108,7 +133,25 @@ mod tests {
     use alert::Level;
     use serde_json::json;
 
-    use crate::tests::sent;
+    use crate::tests::markup::custom;
+    use crate::tests::{sent, sent_event};
+
+    #[test]
+    fn no_tag_makes_a_topic_that_a_broker_refuses() {
+        let section = json!({"enabled": true, "default": true, "url": "tcp://b"});
+        for (start, tag, expect) in [
+            ("alerts/", "Pump #2+3", "alerts/Pump _2_3"),
+            ("", "a\0b\n\u{ffff}é/c", "a_b__é/c"),
+            ("", "$SYS/a", "_SYS/a"),
+            ("$aws/", "a", "$aws/a"),
+            ("", "", "_"),
+            ("", &"é".repeat(40_000), &"é".repeat(32_767)),
+        ] {
+            let options = json!({"topic": format!("{start}{{{{ .Tags.host }}}}")});
+            let request = sent_event("mqtt", options, &section, custom("m", tag));
+            assert_eq!(request.lines().nth(1), Some(&*format!("{expect} 0")));
+        }
+    }
 
     #[test]
     fn the_message_goes_to_the_broker_under_the_rendered_topic() {

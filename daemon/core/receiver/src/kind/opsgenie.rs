@@ -10,7 +10,10 @@ use crate::{ConfigSection, Context, HandlerKind, HandlerRequest, Http, Script};
 
 pub(super) static OPSGENIE: HandlerKind = HandlerKind {
     script: Some(Script::plain("opsGenie", "OpsGenieHandler")),
-    options: &[texts("teams-list", "teams"), texts("recipients-list", "recipients")],
+    options: &[
+        texts("teams-list", "teams").rendered(),
+        texts("recipients-list", "recipients").rendered(),
+    ],
     section: Some(ConfigSection {
         keys: keys! {
             [ENABLED, GLOBAL]

@@ -21,8 +21,8 @@ use crate::{
 pub(super) static OPSGENIE2: HandlerKind = HandlerKind {
     script: Some(Script::plain("opsGenie2", "OpsGenie2Handler")),
     options: &[
-        texts("teams-list", "teams"),
-        texts("recipients-list", "recipients"),
+        texts("teams-list", "teams").rendered(),
+        texts("recipients-list", "recipients").rendered(),
         option("recovery_action", Form::Text)
             .called(Signature::method("recoveryAction", &[ArgType::String])),
         flag("details", "details"),

@@ -23,12 +23,13 @@ pub(super) static POST: HandlerKind = HandlerKind {
     options: &[
         text("url", "uRL"),
         text("endpoint", "endpoint"),
-        option("headers", Form::TextMap).called(Signature::method("header", &[S, S])),
+        option("headers", Form::TextMap).called(Signature::method("header", &[S, S])).rendered(),
         flag("capture-response", "captureResponse"),
         duration("timeout", "timeout"),
         flag("skip-ssl-verification", "skipSSLVerification"),
     ],
     check,
+    check_new: check_header_names,
     section: Some(ConfigSection {
         check: check_endpoint,
         keys: keys! {
@@ -81,6 +82,16 @@ fn check(options: &Options) -> Result<(), String> {
         return refuse("post timeout must not be negative");
     }
     check_use_of_endpoint(options)
+}
+
+/// A name is a token of RFC 9110.
+fn check_header_names(options: &Options) -> Result<(), String> {
+    let is_allowed = |c: char| c.is_ascii_alphanumeric() || "!#$%&'*+-.^_`|~".contains(c);
+    match options.map("headers").find(|(name, _)| name.is_empty() || !name.chars().all(is_allowed))
+    {
+        Some((name, _)) => Err(format!("invalid header name {name:?}")),
+        None => Ok(()),
+    }
 }
 
 /// An endpoint's credentials are for its server, so a handler must not change who receives them.
@@ -155,7 +166,9 @@ fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
     };
     http.add_endpoint(c.section);
     for (name, value) in c.options.map("headers") {
-        http = http.header(name, value.as_str().unwrap_or_default());
+        // A line break from a tag would start another header, so the client would refuse to send it.
+        let value = value.as_str().unwrap_or_default().replace(char::is_control, " ");
+        http = http.header(name, value.trim());
     }
     http.timeout = c.options.duration("timeout");
     http.any_certificate = c.flag("skip-ssl-verification");

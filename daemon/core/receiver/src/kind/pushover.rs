@@ -14,11 +14,11 @@ pub(super) static PUSHOVER: HandlerKind = HandlerKind {
     script: Some(Script::plain("pushover", "PushoverHandler")),
     options: &[
         text("user-key", "userKey"),
-        text("device", "device"),
-        text("title", "title"),
-        text("url", "uRL"),
-        text("url-title", "uRLTitle"),
-        text("sound", "sound"),
+        text("device", "device").rendered(),
+        text("title", "title").rendered(),
+        text("url", "uRL").rendered(),
+        text("url-title", "uRLTitle").rendered(),
+        text("sound", "sound").rendered(),
     ],
     section: Some(ConfigSection::table("pushover", "Alerts to Pushover.").with(keys! {
         [ENABLED]

@@ -18,7 +18,7 @@ pub(super) static SERVICENOW: HandlerKind = HandlerKind {
         text("url", "uRL"),
         text("username", "username"),
         text("password", "password"),
-        text("source", "source"),
+        text("source", "source").rendered(),
         template("node", "node"),
         template("type", "type"),
         template("resource", "resource"),

@@ -8,7 +8,7 @@ use crate::parameter::{option, template, text};
 use crate::service_test::{Sets, empty, sample};
 use crate::{
     ConfigSection, Context, Form, HandlerKind, HandlerRequest, Http, Layout, Markup, Rate,
-    Rejection, RequestLimits, Script, fit,
+    Rejection, RequestLimits, Script, Syntax, fit,
 };
 
 pub(super) static SLACK: HandlerKind = HandlerKind {
@@ -16,8 +16,8 @@ pub(super) static SLACK: HandlerKind = HandlerKind {
     options: &[
         text("workspace", "workspace"),
         template("channel", "channel"),
-        text("username", "username"),
-        text("icon-emoji", "iconEmoji"),
+        text("username", "username").rendered(),
+        text("icon-emoji", "iconEmoji").rendered(),
         option("url", Form::Text),
         option("token", Form::Text),
     ],
@@ -71,7 +71,7 @@ const MRKDWN: Markup = Markup {
 
 fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
     // api.slack.com/changelog/2018-04-truncating-really-long-messages
-    let message = fit(&c.nonempty_markup(escape_html), 40_000).into_owned();
+    let message = fit(&c.nonempty_markup(Syntax::Slack), 40_000).into_owned();
     let color = c.by_level(["good", "good", "warning", "danger"]);
     let (text, attachment) = match Layout::from_context(c) {
         // Notifications show `text`, so the attachment needs no `fallback` that repeats it.

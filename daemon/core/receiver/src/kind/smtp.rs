@@ -10,7 +10,7 @@ use crate::parameter::{option, templates, texts};
 use crate::service_test::{Sets, sample};
 use crate::{
     ConfigSection, Context, Form, HandlerKind, HandlerRequest, Http, Layout, Mail, MailLogin,
-    Markup, Options, Script,
+    Mailbox, Markup, Options, Script,
 };
 
 pub(super) static SMTP: HandlerKind = HandlerKind {
@@ -20,7 +20,7 @@ pub(super) static SMTP: HandlerKind = HandlerKind {
         go_type: "EmailHandler",
     }),
     options: &[
-        texts("to", "to"),
+        texts("to", "to").rendered(),
         templates("to-templates", "toTemplates"),
         // The original's name for `to-templates`.
         option("to-field", Form::Templates),
@@ -62,29 +62,42 @@ pub(super) static SMTP: HandlerKind = HandlerKind {
         sample("subject", "test subject", Sets::Message),
         sample("body", "test body", Sets::Details),
     ],
-    check: check_recipients,
+    check: |options| {
+        let lists = options.texts("to").into_iter();
+        lists.filter(|list| !list.contains("{{")).try_for_each(check_stored_list)
+    },
+    check_new: check_recipients,
     ..HandlerKind::sender("smtp", render)
 };
 
-/// Splits a list of addresses at commas outside of quotes.
-fn addresses(text: &str) -> impl Iterator<Item = &str> {
-    let mut is_quoted = false;
-    let parts = text.split(move |c| {
-        is_quoted ^= c == '"';
-        c == ',' && !is_quoted
-    });
-    parts.map(str::trim).filter(|address| !address.is_empty())
-}
-
-fn check_recipients(options: &Options) -> Result<(), String> {
-    let is_wrong = |address: &&str| {
-        let parts = address.split_once('@');
-        parts.is_none_or(|(user, host)| user.is_empty() || host.is_empty())
-    };
-    match options.texts("to").into_iter().flat_map(addresses).find(is_wrong) {
+fn check_list(list: &str) -> Result<(), String> {
+    match Mailbox::split(list).into_iter().find(|address| Mailbox::parse(address).is_err()) {
         Some(address) => Err(format!("invalid to email address: {address:?}")),
         None => Ok(()),
     }
+}
+
+/// Checks the recipients that don't depend on the event.
+fn check_recipients(options: &Options) -> Result<(), String> {
+    let lists = ["to", "to-templates", "to-field"].into_iter().flat_map(|name| options.texts(name));
+    lists.filter(|list| !list.contains("{{")).try_for_each(check_list)
+}
+
+/// A stored list may have one invalid address among valid ones, which must keep getting their mail.
+/// So it's enough that each part between commas looks like an address.
+fn check_stored_list(list: &str) -> Result<(), String> {
+    let mut is_quoted = false;
+    let parts = list.split(move |c| {
+        is_quoted ^= c == '"';
+        c == ',' && !is_quoted
+    });
+    let looks_right = |part: &str| {
+        part.split_once('@').is_some_and(|(user, host)| !user.is_empty() && !host.is_empty())
+    };
+    if parts.map(str::trim).all(|part| part.is_empty() || looks_right(part)) {
+        return Ok(());
+    }
+    check_list(list)
 }
 
 fn check_server(element: &Options) -> Result<(), String> {
@@ -94,7 +107,7 @@ fn check_server(element: &Options) -> Result<(), String> {
     if element.duration("idle-timeout").0 <= 0 {
         return Err("idle timeout must be positive".to_owned());
     }
-    if !element.text("from").contains('@') {
+    if Mailbox::parse(element.text("from")).is_err() {
         return Err(format!("invalid from email address: {:?}", element.text("from")));
     }
     if !element.text("oauth-token-url").is_empty() {
@@ -103,7 +116,7 @@ fn check_server(element: &Options) -> Result<(), String> {
             element.need(key, &format!("oauth-token-url requires {key}"))?;
         }
     }
-    check_recipients(element)?;
+    element.texts("to").into_iter().try_for_each(check_stored_list)?;
     let parse = |text| Template::parse("toTemplates", text, Mode::Text).map(drop);
     element.texts("toTemplates").into_iter().try_for_each(parse)
 }
@@ -197,7 +210,7 @@ fn recipients(c: &Context<'_>, from: &Options, templates: &[&str]) -> Result<Vec
     let templates = templates.iter().flat_map(|name| from.texts(name));
     let made = templates.map(|text| c.render("to", text));
     let texts = given.chain(made).collect::<Result<Vec<String>, String>>()?;
-    Ok(texts.iter().flat_map(|text| addresses(text)).map(str::to_owned).collect())
+    Ok(texts.iter().flat_map(|text| Mailbox::split(text)).map(str::to_owned).collect())
 }
 
 #[cfg(test)]

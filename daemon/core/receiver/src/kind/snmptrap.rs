@@ -24,6 +24,7 @@ pub(super) static SNMPTRAP: HandlerKind = HandlerKind {
     check: |options| {
         check(options).map_err(|e| format!("invalid SNMP trap {:?}: {e}", options.text("trap-oid")))
     },
+    check_new: check_constants,
     section: Some(ConfigSection {
         keys: keys! {
             [ENABLED]
@@ -79,6 +80,14 @@ fn check(options: &Options) -> Result<(), String> {
         if !["c", "i", "n", "s", "t"].contains(&kind) {
             return Err(format!("unsupported data type {kind:?} for data entry {oid:?}"));
         }
+    }
+    Ok(())
+}
+
+/// Checks that the values without a template have their types.
+fn check_constants(options: &Options) -> Result<(), String> {
+    for [oid, kind, text] in data(options).into_iter().filter(|[.., text]| !text.contains("{{")) {
+        typed(kind, text).map_err(|why| format!("{oid}: {text:?} {why}"))?;
     }
     Ok(())
 }

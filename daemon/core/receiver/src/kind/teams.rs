@@ -8,7 +8,7 @@ use crate::parameter::text;
 use crate::service_test::{Sets, empty, sample};
 use crate::{
     ConfigSection, Context, HandlerKind, HandlerRequest, Http, Layout, Markup, Rate, Rejection,
-    RequestLimits, Script, fit, head,
+    RequestLimits, Script, Syntax, fit, head,
 };
 
 pub(super) static TEAMS: HandlerKind = HandlerKind {
@@ -49,7 +49,7 @@ fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
         ),
         None => (
             format!("{}: [{}]", c.body().level, escape_markdown(&fit(&c.body().id, 500))),
-            fit(&c.nonempty_markup(escape_markdown), TEXT).into_owned(),
+            fit(&c.nonempty_markup(Syntax::Markdown), TEXT).into_owned(),
         ),
     };
     // The hosts of Workflows differ by cloud, and keep changing.
@@ -75,7 +75,7 @@ fn message_card(c: &Context<'_>, title: &str, text: &str) -> Value {
     let summary = if c.event.group.is_some() {
         title.to_owned()
     } else {
-        let whole = format!("{title} - {}", c.marked_up_message(escape_markdown));
+        let whole = format!("{title} - {}", c.marked_up_message(Syntax::Markdown));
         format!("{}...", head(&whole, 70))
     };
     json!({

@@ -2,12 +2,11 @@
 
 use serde_json::{Value, json};
 
-use crate::layout::backslash;
 use crate::parameter::{flag, int, template, text};
 use crate::service_test::{Sets, empty, sample};
 use crate::{
     ConfigSection, Context, HandlerKind, HandlerRequest, Http, Layout, Markup, Rate, RequestLimits,
-    Script, fit, request,
+    Script, Syntax, fit, request,
 };
 
 pub(super) static TELEGRAM: HandlerKind = HandlerKind {
@@ -47,6 +46,7 @@ pub(super) static TELEGRAM: HandlerKind = HandlerKind {
         &["chat-id"],
         &[Rate::per_seconds(5, 5), Rate::per_seconds(20, 60)],
     )),
+    check_new: |options| parse_mode(options.text("parse-mode")).map(drop),
     ..HandlerKind::sender("telegram", render)
 };
 
@@ -67,21 +67,19 @@ fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
     }
     let url = format!("{}{}/sendMessage", c.section.text("url"), c.section.text("token"));
     let plain = Http { refusal, ..Http::json("Telegram", &url, &body) };
-    let mode = c.text("parse-mode");
+    // A mode from the section or from a stored handler may be unknown. That must not cost the alert.
+    let mode = parse_mode(c.text("parse-mode")).unwrap_or_default();
     // Only a handler's own template can be written for its `parse-mode`.
     let has_own_message = c.event.group.as_ref().is_some_and(|group| group.has_own_message);
     match (mode, Layout::from_context(c)) {
-        (_, Some(layout)) if mode.is_empty() || !has_own_message => {
+        (_, Some(layout)) if mode.is_none() || !has_own_message => {
             body["text"] = layout.whole(&Markup::HTML, 4096).into();
             body["parse_mode"] = "HTML".into();
         }
-        ("", None) => return Ok(plain.into()),
-        _ => {
-            let escape = escape_for(mode)?;
-            let text = c.marked_up_message(escape);
-            let text = if text.trim().is_empty() { escape(&message) } else { text };
-            body["text"] = fit(&text, 4096).into();
-            body["parse_mode"] = mode.into();
+        (None, _) => return Ok(plain.into()),
+        (Some((name, syntax)), _) => {
+            body["text"] = fit(&c.nonempty_markup(syntax), 4096).into();
+            body["parse_mode"] = name.into();
         }
     }
     // A name such as `web_1` is invalid Markdown. Fall back to plain text rather than lose the
@@ -90,13 +88,18 @@ fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
     Ok(Http { refusal, instead, ..Http::json("Telegram", &url, &body) }.into())
 }
 
-/// core.telegram.org/bots/api#formatting-options
-fn escape_for(mode: &str) -> Result<fn(&str) -> String, String> {
-    match mode {
-        "Markdown" => Ok(|text| backslash(text, "_*`[")),
-        "MarkdownV2" => Ok(|text| backslash(text, "\\_*[]()~`>#+-=|{}.!")),
-        "HTML" => Ok(alert::escape_html),
-        _ => Err(format!("parseMode {mode} is not valid, please use 'Markdown' or 'HTML'")),
+/// Returns Telegram's spelling of a mode in any case, and its syntax. `None` means plain text.
+fn parse_mode(mode: &str) -> Result<Option<(&'static str, Syntax)>, String> {
+    let modes = [
+        ("Markdown", Syntax::TelegramMarkdown),
+        ("MarkdownV2", Syntax::TelegramMarkdownV2),
+        ("HTML", Syntax::Html),
+    ];
+    match modes.into_iter().find(|(name, _)| name.eq_ignore_ascii_case(mode.trim())) {
+        None if !mode.trim().is_empty() => {
+            Err(format!("invalid parse-mode {mode:?}: use Markdown, MarkdownV2 or HTML"))
+        }
+        found => Ok(found),
     }
 }
 
@@ -136,7 +139,8 @@ mod tests {
                  can't parse entities: {{\"chat_id\":\"@x\",\"text\":\"kiln:bay=a is OK\",\"disable_notification\":true}}"
             )
         );
-        assert!(sent(json!({"parse-mode": "Wiki"})).starts_with("error: parseMode Wiki is not"));
+        assert_eq!(sent(json!({"parse-mode": "html"})), sent(json!({"parse-mode": "HTML"})));
+        assert_eq!(sent(json!({"parse-mode": "Wiki"})), sent(json!({})));
         assert!(sent(json!({"message-thread-id": 7})).ends_with(r#","message_thread_id":7}"#));
     }
 

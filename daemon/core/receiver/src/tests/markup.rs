@@ -1,9 +1,10 @@
-//! Text from points is never markup in a default message or title.
+//! Text from points is never markup in a message or title.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use alert::{AlertGroup, Body, Details, Event, GroupedAlert, Source, sample};
+use jiff::tz::TimeZone;
 use serde_json::{Value, json};
 
 use super::sent_event;
@@ -40,7 +41,17 @@ fn event(message: &str) -> Event {
     Event::new("t".into(), Arc::new(body))
 }
 
-/// The same for a handler with `notify`.
+/// An event whose message is this template, rendered with `tag` as the tag `host`.
+pub(crate) fn custom(template: &str, tag: &str) -> Event {
+    let mut body = sample::body();
+    body.data.tags = [("host".into(), tag.into())].into_iter().collect();
+    let template = crate::parse_message(template).expect(template);
+    let event = Arc::new(Event::new("t".into(), Arc::new(body.clone())));
+    let (text, insertions) = crate::render(&template, &event, &TimeZone::UTC).expect("rendered");
+    Event::new("t".into(), Arc::new(Body { message: text.into(), insertions, ..body }))
+}
+
+/// Like [`event`], for a handler with `notify`.
 fn notification(message: &str, is_grouped: bool) -> Event {
     let event = Arc::new(event(message));
     let key = is_grouped.then(|| event.body.data.tags.clone());
@@ -98,7 +109,30 @@ fn every_receiver_with_markup_gets_a_tag_escaped() {
 }
 
 #[test]
-fn the_message_of_a_script_keeps_its_markup() {
+fn a_custom_message_keeps_its_markup_and_its_values_are_escaped_once() {
+    let own = "<!channel> *see* [this](http://wiki)";
+    for value in [".Tags.host", ".Tags.host | html", r#"printf "%s" (html .Tags.host)"#] {
+        let event = custom(&format!("{own} {{{{ {value} }}}}"), TAG);
+        for (kind, options, escaped) in WITH_MARKUP.into_iter().filter(|(kind, ..)| *kind != "smtp")
+        {
+            let sent = markup(kind, options, event.clone());
+            assert!(sent.contains(&format!("{own} {escaped}")), "{kind} {options} {value}: {sent}");
+        }
+    }
+}
+
+#[test]
+fn values_are_escaped_in_the_message_of_a_telegram_handler_with_notify() {
+    let mut group = AlertGroup::clone(&notification("", false).group.expect("a group"));
+    group.has_own_message = true;
+    let event = Event { group: Some(group.into()), ..custom("<b>{{ .Tags.host }}</b>", TAG) };
+    let sent = markup("telegram", r#"{"parse-mode": "HTML"}"#, event);
+    assert!(sent.contains(&format!("<b>{IN_HTML}</b>")), "{sent}");
+}
+
+/// An earlier release doesn't mark the values.
+#[test]
+fn a_custom_message_without_marks_is_sent_as_it_is() {
     let own = "<!channel> *see* [this](http://wiki)";
     // The body of a mail is the details.
     for (kind, options, _) in WITH_MARKUP.into_iter().filter(|(kind, ..)| *kind != "smtp") {

@@ -1,12 +1,10 @@
 //! Checks a Kubernetes resource as the API server, the operator and the members do in turn.
 
 use std::path::Path;
-use std::sync::Arc;
 
 use client::apply::Rule;
 use client::definition::InvalidDefinition;
 use engine::Plan;
-use notify::Handler;
 use serde_json::Value as Json;
 use tick::Diagnostic;
 
@@ -24,8 +22,7 @@ impl Checker {
             let spec = resource.handler()?;
             let path = spec.options.get("path");
             self.note_refused(&location, refused_action(&spec.kind, path));
-            let handler = Handler::compile(Arc::new(spec));
-            let advice = handler.ok().and_then(|handler| handler.advice());
+            let advice = resource.check_new_handler(spec)?.and_then(|handler| handler.advice());
             self.notes.extend(advice.map(|advice| format!("{location}: {advice}")));
             return Ok(());
         }

@@ -43,6 +43,7 @@ pub(super) fn check_task(
     }
     let plan = compile::task(script, vars)?;
     plan.check_nodes().map_err(|error| at_property(&program, error.0))?;
+    plan.check_new_handlers().map_err(|error| at_property(&program, error.0))?;
     // A query starts only if its database is one of the task's.
     if plan.task_type() == TaskType::Batch && plan.dbrps().is_empty() && dbrps.is_empty() {
         return Ok(());

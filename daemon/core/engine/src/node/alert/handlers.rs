@@ -75,6 +75,12 @@ impl InlineHandler {
         ensure(!headers.any(|(name, _)| name.eq_ignore_ascii_case("authenticate")), error)
     }
 
+    /// See [`Action::check_new`]. Options that don't even parse keep the task from starting.
+    pub(crate) fn check_new(&self) -> Result<(), String> {
+        let Ok(action) = Action::parse(self.kind.name, &self.options) else { return Ok(()) };
+        action.check_new().map_err(|error| format!("invalid {}: {error}", self.kind.name))
+    }
+
     /// Returns its Go type and properties.
     pub(super) fn describe(&self) -> (&'static str, &'static [&'static [Signature]]) {
         let go_type = self.kind.script.as_ref().map_or("", |script| script.go_type);

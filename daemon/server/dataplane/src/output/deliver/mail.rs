@@ -150,16 +150,20 @@ impl Outgoing {
 }
 
 fn mailbox(address: &str) -> Result<Mailbox, String> {
-    address.trim().parse().map_err(|e| format!("invalid email address {address:?}: {e}"))
+    let receiver::Mailbox { name, address } = receiver::Mailbox::parse(address)?;
+    let email = address.parse().map_err(|e| format!("invalid email address {address:?}: {e}"))?;
+    Ok(Mailbox::new(name, email))
 }
 
 /// The complete message with its headers.
 fn message(name: &str, mail: &Mail, from: &Mailbox, to: &[Mailbox]) -> Result<Vec<u8>, String> {
     let message = Message::builder().from(from.clone());
     let message = to.iter().cloned().fold(message, MessageBuilder::to);
-    let message = message
-        .subject(subject(&mail.subject))
-        .message_id(Some(format!("<{}@{name}>", Uuid::new_v4())));
+    let message = message.subject(subject(&mail.subject)).message_id(Some(format!(
+        "<{}@{}>",
+        Uuid::new_v4(),
+        session::client_id(name)
+    )));
     let html = mail.html.clone();
     let message = match &mail.text {
         Some(text) => message.multipart(MultiPart::alternative_plain_html(text.clone(), html)),

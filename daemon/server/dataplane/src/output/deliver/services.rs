@@ -104,7 +104,7 @@ impl Services {
                 now: clock::now(),
                 zone: &clock::zone(),
             };
-            let request = render(&context)?;
+            let request = context.request(kind, render)?;
             let secrets = Secrets::for_handler(kind, options, section);
             let turn = match &kind.limits {
                 Some(limits) => {

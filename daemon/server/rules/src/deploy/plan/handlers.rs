@@ -6,7 +6,7 @@ use std::sync::Arc;
 use alert::{HandlerName, HandlerSpec, Owner, refuse_placeholders};
 use client::folder::{describe_error, hide_options};
 use dataplane::definition::{TaskError, TaskResult};
-use member::{HandlerFile, Member};
+use member::{HandlerFile, Member, SeenFile};
 use notify::{Handler, HandlerError};
 use receiver::KindError;
 use rpc::RegisterKey;
@@ -64,7 +64,9 @@ impl Plan<'_> {
         }
         self.source.check_owner(&new.id, old_owner)?;
 
-        let handler = self.validate_handler(&Arc::new(new), old.is_some())?;
+        let is_stored = old.is_some_and(|old| old.kind == new.kind && old.options == new.options)
+            || file.is_some_and(|file| file.before == Some(SeenFile::Content(file.hash)));
+        let handler = self.validate_handler(&Arc::new(new), old.is_some(), is_stored)?;
         let is_new = old.is_none() || renamed.is_some();
         self.handlers.push(PlannedHandler { handler: handler.clone(), is_new, file });
         self.deleted_handlers.extend(renamed.map(HandlerSpec::name));
@@ -84,7 +86,14 @@ impl Plan<'_> {
 
     /// Checks a handler, and its author's permission. Errors hide the options of a file, which may
     /// be secrets. Those of the API have the words and the status codes of Kapacitor 1.8.
-    fn validate_handler(&self, spec: &Arc<HandlerSpec>, is_update: bool) -> TaskResult<Handler> {
+    ///
+    /// `is_stored` means that its options were accepted before, perhaps by an earlier release.
+    fn validate_handler(
+        &self,
+        spec: &Arc<HandlerSpec>,
+        is_update: bool,
+        is_stored: bool,
+    ) -> TaskResult<Handler> {
         let is_api = self.source == Source::Api;
         let mut valid = spec.validate();
         // The other sources have already filled in their secrets.
@@ -113,6 +122,9 @@ impl Plan<'_> {
             _ => TaskError::Invalid(describe_error(spec, &error)),
         };
         let handler = Handler::compile(spec.clone()).map_err(invalid)?;
+        if !is_stored {
+            handler.check_new().map_err(invalid)?;
+        }
 
         if let Err(denied) = self.right.check(self.right.needed_by(handler.action())) {
             let text = denied.to_string();

@@ -202,9 +202,17 @@ impl Plan<'_> {
     /// lack something in the configuration, such as its InfluxDB.
     pub(crate) fn check_task(&self, task: &TaskDefinition) -> TaskResult {
         if task.status == TaskStatus::Enabled || task.last_enabled.is_some() {
-            return self.tasks.runner.check(task);
+            self.tasks.runner.check(task)?;
+        } else {
+            self.tasks.check_script(task)?.plan.check_nodes().map_err(script::invalid)?;
         }
-        self.tasks.check_script(task)?.plan.check_nodes().map_err(script::invalid)
+
+        // A stored script keeps running, even if one of its handlers would be rejected today.
+        let stored = self.tasks.task(&task.id);
+        if stored.is_some_and(|(old, _)| old.script == task.script && old.vars == task.vars) {
+            return Ok(());
+        }
+        self.tasks.check_script(task)?.plan.check_new_handlers().map_err(script::invalid)
     }
 
     /// Adds a task that has been validated, as the successor of the task `old_id`.

@@ -91,7 +91,7 @@ impl Server {
         let Mail { host, port, any_certificate, login, idle_timeout, .. } = mail;
         let login = login.map(|login| (login.user, login.password));
         let idle_timeout = idle_timeout.to_std();
-        let hello = ClientId::Domain(name.to_owned());
+        let hello = client_id(name);
         Self {
             host,
             port,
@@ -289,6 +289,16 @@ async fn transfer(
     connection.command(Data).await?;
     connection.message(text).await?;
     Ok(refused)
+}
+
+/// How this member names itself. A strict server rejects an IP address unless it's written as an
+/// address literal (RFC 5321, section 4.1.3).
+pub(super) fn client_id(name: &str) -> ClientId {
+    match name.trim_matches(['[', ']']).parse() {
+        Ok(IpAddr::V4(address)) => ClientId::Ipv4(address),
+        Ok(IpAddr::V6(address)) => ClientId::Ipv6(address),
+        Err(_) => ClientId::Domain(name.to_owned()),
+    }
 }
 
 fn is_this_host(host: &str) -> bool {

@@ -315,3 +315,27 @@ async fn a_subject_keeps_its_spaces_and_no_line_is_too_long() {
     assert_eq!(outcome, Outcome::Delivered);
     assert!(heard.iter().all(|said| said.len() <= 998), "{heard:?}");
 }
+
+#[tokio::test]
+async fn a_name_with_punctuation_is_quoted() {
+    let to = ["Lee, Ann (on call) <a@x.example>", "b@x.example (Bö \\\"B\\\")"];
+    let (outcome, heard) = send_to(true, "SIZE", &to, "hot").await;
+    assert_eq!(outcome, Outcome::Delivered);
+    for start in
+        ["RCPT TO:<a@x.example>", "RCPT TO:<b@x.example>", "To: \"Lee, Ann (on call)\" <a@"]
+    {
+        assert!(heard.iter().any(|said| said.starts_with(start)), "{start}: {heard:?}");
+    }
+}
+
+#[test]
+fn an_ip_address_greets_as_an_address_literal() {
+    for (name, expect) in [
+        ("192.0.2.1", "[192.0.2.1]"),
+        ("2001:db8::1", "[IPv6:2001:db8::1]"),
+        ("[2001:db8::1]", "[IPv6:2001:db8::1]"),
+        ("box.example", "box.example"),
+    ] {
+        assert_eq!(session::client_id(name).to_string(), expect);
+    }
+}
