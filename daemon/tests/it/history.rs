@@ -51,7 +51,7 @@ async fn each_member_reports_the_outcome_at_every_handler() {
         member.write("m,host=a v=10 1\nm,host=b v=10 1").await;
     }
     let silenced = states(&[("file", "silenced"), ("infos", "filtered"), ("nowhere", "silenced")]);
-    let sent = states(&[("file", "sent"), ("infos", "filtered"), ("nowhere", "refused")]);
+    let sent = states(&[("file", "sent"), ("infos", "filtered"), ("nowhere", "failing")]);
     for member in &members {
         until("all is known", async || {
             same(&history(member, "a").await, &(silenced.clone(), 0))?;

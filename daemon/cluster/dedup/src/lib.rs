@@ -14,8 +14,11 @@ mod turns;
 #[cfg(test)]
 mod tests;
 
-pub use message::{Message, Offer, Offerer, Progress};
+pub use message::{Message, Offer, Offerer, Probe, Progress};
 pub use positions::MAX_DONE;
 pub use queue::{Next, QueueId, Waiting};
 pub use topic_hash::order;
-pub use turns::{Cluster, Config, Counters, Dedup, MAX_WAITING, OFFER_AFTER, Output, PendingEvent};
+pub use turns::{
+    Cluster, Config, Counters, Dedup, DropReason, MAX_WAITING, OFFER_AFTER, Output, PendingEvent,
+    Resumption, Unavailable,
+};

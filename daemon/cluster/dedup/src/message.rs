@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use alert::{Event, Position};
+use alert::{Event, HandlerName, Position};
 use model::{MemberId, Str};
 use serde::{Deserialize, Serialize};
 
@@ -15,6 +15,7 @@ use crate::queue::QueueId;
 pub enum Message {
     Progress(Progress),
     Offer(Offer),
+    Probe(Probe),
     /// A message of a later release, which is ignored. New variants go before this one.
     #[serde(other)]
     Unknown,
@@ -43,6 +44,20 @@ pub struct Offer {
     pub is_sending: bool,
 }
 
+/// Reports that the sender is trying a parked queue, to find out whether its receiver is back.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Probe {
+    pub topic: Str,
+    pub handler: Str,
+    pub queue: QueueId,
+}
+
+impl Probe {
+    pub fn handler_name(&self) -> HandlerName {
+        HandlerName { topic: self.topic.clone(), handler: self.handler.clone() }
+    }
+}
+
 /// Where an offered event comes from.
 #[derive(Clone, Copy, Debug)]
 pub struct Offerer {
@@ -57,6 +72,7 @@ impl Message {
         match self {
             Self::Progress(_) => "progress",
             Self::Offer(_) => "offer",
+            Self::Probe(_) => "probe",
             Self::Unknown => "unknown",
         }
     }
@@ -64,7 +80,7 @@ impl Message {
     /// Approximate size on the wire, in bytes.
     pub fn weight(&self) -> usize {
         match self {
-            Self::Progress(_) | Self::Unknown => 64,
+            Self::Progress(_) | Self::Probe(_) | Self::Unknown => 64,
             Self::Offer(offer) => offer.event.weight(),
         }
     }

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh3::xxh3_128;
 
 use crate::message::{Message, Offer};
-use crate::turns::Cluster;
+use crate::turns::{Cluster, Failures};
 
 /// Identifies a queue on all members: a hash of topic, event id, source, task version and handler.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -46,6 +46,10 @@ pub(crate) struct Queue {
     /// Events up to here were handed over, because this member is leaving.
     pub(crate) handed_over: Position,
     pub(crate) timer: Option<Duration>,
+    pub(crate) failures: Failures,
+    /// True if the receiver may have an open incident although the oldest event doesn't show that:
+    /// an attempt got no response, or earlier events were dropped.
+    pub(crate) may_be_open: bool,
 }
 
 /// An event in a queue.
@@ -73,6 +77,8 @@ pub struct Next {
 pub(crate) struct Sending {
     pub(crate) position: Position,
     pub(crate) since: Duration,
+    /// The earliest time at which any member could have sent the event.
+    pub(crate) due_since: Duration,
     /// The time of the next progress message.
     pub(crate) progress_at: Duration,
     /// True once the handler was asked not to retry.
@@ -93,6 +99,8 @@ impl Queue {
             offered: BTreeMap::new(),
             handed_over: Position::FIRST,
             timer: None,
+            failures: Failures::default(),
+            may_be_open: false,
         }
     }
 

@@ -133,7 +133,7 @@ impl World {
     fn carry_out(&mut self, n: usize) {
         while let Some(output) = self.members[n].poll_output() {
             match output {
-                Output::Done(..) => {}
+                Output::Done(..) | Output::Dropped { .. } => {}
                 Output::Send(to, message) => {
                     self.messages += 1;
                     let to = (0..9).find(|n| member(*n) == to).expect("a member");
@@ -199,7 +199,9 @@ impl World {
                 return;
             }
             Happening::Ended(n, queue, event, taken) => (n, queue, event, taken),
-            Happening::Message(_, Message::Unknown) => unreachable!("no member sends it"),
+            Happening::Message(_, Message::Probe(_) | Message::Unknown) => {
+                unreachable!("no member sends it")
+            }
         };
         if taken {
             self.arrived.push((event.body.id.clone(), event.body.time.0, n));

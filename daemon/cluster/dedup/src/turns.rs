@@ -1,10 +1,12 @@
 //! The state machine. On each member, a queue is *idle* (no events), *waiting* for this member's
-//! turn, or *sending* its events, oldest first.
+//! turn, *sending* its events, oldest first, or *parked* until its receiver is back.
 //!
 //! After every change, [`Dedup::decide`] applies the rule in [`Queue::turn`].
 
 mod decide;
+mod dropping;
 mod offers;
+mod outages;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -16,9 +18,13 @@ use model::{MemberId, Str};
 use crate::message::{Message, Offerer, Progress};
 use crate::positions::{MAX_DONE, Positions};
 use crate::queue::{Next, Queue, QueueId, Waiting};
+pub use dropping::DropReason;
 pub use offers::OFFER_AFTER;
+pub(crate) use outages::Failures;
+use outages::Outage;
+pub use outages::{Resumption, Unavailable};
 
-/// Maximum number of waiting events. Further events are dropped and counted.
+/// Maximum number of waiting events. Beyond it, events are evicted and counted.
 pub const MAX_WAITING: usize = 200_000;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -52,10 +58,18 @@ pub enum Output {
     /// Send the message to a member, and retry until it arrives.
     Send(MemberId, Message),
     /// Deliver the event, which has been waiting since `since`. Report the result with
-    /// [`Dedup::ended`].
-    Start { queue: QueueId, handler: HandlerName, event: Arc<Event>, since: Duration },
+    /// [`Dedup::ended`] or [`Dedup::park`]. Unless `may_retry`, make only one attempt.
+    Start {
+        queue: QueueId,
+        handler: HandlerName,
+        event: Arc<Event>,
+        since: Duration,
+        may_retry: bool,
+    },
     /// Stop retrying. Report the result of the last attempt with [`Dedup::ended`].
     Stop { queue: QueueId, handler: HandlerName },
+    /// This member will never send these events, which were the oldest of their queue.
+    Dropped { queue: QueueId, handler: HandlerName, events: Vec<Arc<Event>>, reason: DropReason },
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -94,6 +108,7 @@ pub struct Dedup {
     now: Duration,
     queues: BTreeMap<QueueId, Queue>,
     timers: BTreeSet<(Duration, QueueId)>,
+    outages: BTreeMap<HandlerName, Outage>,
     done: Positions,
     total_size: TotalSize,
     max_bytes: usize,
@@ -125,6 +140,7 @@ impl Dedup {
             now: Duration::ZERO,
             queues: BTreeMap::new(),
             timers: BTreeSet::new(),
+            outages: BTreeMap::new(),
             done: Positions::new(MAX_DONE),
             total_size: TotalSize::default(),
             max_bytes: usize::MAX,
@@ -169,10 +185,8 @@ impl Dedup {
         if known.is_some_and(|queue| queue.sending.is_some()) {
             self.send_progress(id, from.as_slice());
         } else if is_new {
-            if self.total_size.events >= MAX_WAITING || self.total_size.bytes >= self.max_bytes {
-                self.counters.overflowed += 1;
-                return false;
-            }
+            self.make_room(cluster);
+            self.unpark_if_worse(id, event);
             self.total_size.events += 1;
             self.total_size.bytes += event.weight();
             let new = || Queue::new(event.topic.clone(), handler.clone(), now);
@@ -255,11 +269,16 @@ impl Dedup {
         let Some(queue) = self.queues.get_mut(&id) else { return };
         let Some(sending) = queue.sending.take() else { return };
         queue.last_activity = now;
+        let has_overtaken = queue.failures.overtaking.take().is_some();
         if is_final && let Some(waiting) = queue.events.get(&sending.position) {
             let audience = cluster.audience(&waiting.event);
             let is_first = cluster.order(&waiting.event).first() == Some(&me);
             self.counters.primary_handled += u64::from(is_first);
             self.counters.secondary_handled += u64::from(!is_first);
+            let overtaken = queue.events.range(..sending.position);
+            if has_overtaken && let count @ 1.. = overtaken.count() {
+                self.drop_oldest(id, count, DropReason::Outdated);
+            }
             self.advance(id, sending.position);
             self.send_progress(id, &audience);
         } else if !is_final && queue.worker == Some(me) && !self.leaving && !sending.keeps_turn {
@@ -313,7 +332,7 @@ impl Dedup {
         }
     }
 
-    /// Call this at the time given by [`Dedup::poll_timeout`].
+    /// Call this at the time given by [`Dedup::poll_timeout`], and check [`Dedup::due_probe`].
     pub fn handle_timeout(&mut self, now: Duration, cluster: &impl Cluster) {
         self.now = now;
         while let Some(&(_, id)) = self.timers.first().filter(|(at, _)| *at <= now) {
@@ -416,7 +435,7 @@ impl Dedup {
     }
 
     pub fn poll_timeout(&self) -> Option<Duration> {
-        self.timers.first().map(|(at, _)| *at)
+        self.timers.first().map(|(at, _)| *at).into_iter().chain(self.next_probe()).min()
     }
 
     /// The position up to which a queue is done.
@@ -494,7 +513,9 @@ impl Dedup {
         let has_moved = self.done.advance(self.now, id, to);
         if has_moved {
             self.outputs.push_back(Output::Done(id, to));
+            self.unpark(id);
             let Some(queue) = self.queues.get_mut(&id) else { return };
+            queue.failures = Failures::default();
             self.total_size
                 .subtract(queue.events.extract_if(..=to, |_, _| true).map(|(_, done)| done));
         }
@@ -506,6 +527,7 @@ impl Dedup {
 
     fn remove_queue(&mut self, id: QueueId) {
         self.set_timer(id, None);
+        self.unpark(id);
         if let Some(queue) = self.queues.remove(&id) {
             self.total_size.subtract(queue.events.into_values());
         }

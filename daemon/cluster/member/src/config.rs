@@ -38,7 +38,7 @@ pub struct Config {
     pub delay_per_member: Duration,
     /// `[alert] full-sync-interval`.
     pub full_sync_interval: Duration,
-    /// `[alert] delivery-timeout`: an event that cannot be delivered within this time is given up.
+    /// `[alert] delivery-timeout`: after this time, a receiver gets only what is still current.
     pub delivery_timeout: Duration,
     /// `[alert] deduplicate-inline`: also de-duplicate handlers defined in a TICKscript.
     pub deduplicate_inline: bool,

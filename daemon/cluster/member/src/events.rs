@@ -20,6 +20,7 @@ mod history_records;
 mod journal;
 mod local_tasks;
 mod merge_states;
+mod outages;
 mod overtaken;
 mod provisional;
 mod raise;
@@ -39,7 +40,7 @@ use std::time::Duration;
 
 use alert::{Event, GroupKey};
 use dedup::{Cluster as _, Dedup, Message, PendingEvent};
-use model::{MemberId, Str};
+use model::{MemberId, Str, Time};
 use notify::{Delivery, DeliveryLimits, Handlers, Publisher, Silence};
 use rpc::RowKey;
 
@@ -83,6 +84,8 @@ pub(crate) enum Effect {
 pub(crate) struct Events {
     me: MemberId,
     now: Now,
+    started: Time,
+    delivery_timeout: Duration,
 
     // Where events come from.
     tasks: LocalTasks,
@@ -117,6 +120,8 @@ impl Events {
         Self {
             me,
             now,
+            started: now.wall,
+            delivery_timeout: config.delivery_timeout,
             tasks: LocalTasks::default(),
             availability: Availability::new(me, config.task_members > 0),
             corrections: Corrections::default(),
@@ -164,10 +169,6 @@ impl Events {
 
     pub(crate) fn dedup(&self) -> &Dedup {
         &self.dedup
-    }
-
-    pub(crate) fn delivery(&self) -> &Delivery {
-        &self.delivery
     }
 
     pub(crate) fn counters(&self) -> &EventCounters {
@@ -250,6 +251,7 @@ impl Events {
         self.shared_ids.drop_outdated(&self.order);
         self.send_due_corrections();
         self.dedup.handle_timeout(now, &self.order);
+        self.probe_receivers();
         self.publisher.handle_timeout(&mut self.handlers, self.now.wall);
         self.find_due_messages();
     }

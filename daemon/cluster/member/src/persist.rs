@@ -51,6 +51,7 @@ impl Write {
             Ok(Record::Report(_)) => "report",
             Ok(Record::Unreported(_)) => "unreported",
             Ok(Record::Collected(_)) => "collected",
+            Ok(Record::Expired(..)) => "expired",
             Ok(Record::Unknown) => "unknown",
             Err(_) => "damaged",
         }
@@ -141,6 +142,8 @@ pub(crate) enum Record {
     Unreported(notify::SavedAlert),
     /// An event in the open window of an `aggregate` handler.
     Collected(notify::CollectedEvent),
+    /// The events of a queue up to this position were dropped, without being done.
+    Expired(dedup::QueueId, alert::Position),
     /// A record of a later release, which is ignored. New variants go before this one.
     #[serde(other)]
     Unknown,

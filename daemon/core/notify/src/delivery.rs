@@ -9,8 +9,9 @@
 //! The first attempts of a handler start in the order of the offers. Events with different ids are
 //! sent concurrently, events with the same id one at a time. Failed attempts are retried with
 //! exponential backoff in separate slots, so they delay only later events with the same id. An
-//! event is given up after the timeout. A receiver that asks for a delay gets no attempt
-//! until that is over. The caller limits how many events it offers.
+//! event whose receiver is unavailable ends as [postponed](End::Postponed), and the caller offers it
+//! again later. A receiver that asks for a delay gets no attempt until that is over. The caller
+//! limits how many events it offers.
 
 mod queue;
 #[cfg(test)]
@@ -28,7 +29,7 @@ use queue::Queue;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DeliveryLimits {
-    /// `[alert] delivery-timeout`: an event is given up when it has waited this long.
+    /// `[alert] delivery-timeout`: an event is postponed or given up when it has waited this long.
     pub timeout: Duration,
     /// While a first attempt runs, the next one starts when an attempt ends, or this long after the
     /// last start. So a hanging attempt barely delays the others, and concurrency grows for a slow
@@ -60,6 +61,20 @@ impl Default for DeliveryLimits {
 /// The backoff before the second attempt. It doubles with each further attempt.
 const MIN_BACKOFF: Duration = Duration::from_millis(500);
 const MAX_BACKOFF: Duration = Duration::from_mins(1);
+
+/// An event that has failed for this long is postponed. Its backoff has reached the maximum by then.
+const MAX_RETRYING: Duration = Duration::from_mins(5);
+
+/// How long an event is retried.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Persistence {
+    /// It's postponed if its first attempt fails.
+    OneAttempt,
+    /// It's postponed after a few minutes of retries.
+    Retried,
+    /// It's retried until the timeout, and then given up.
+    Expiring,
+}
 
 /// Identifies an attempt until its outcome is reported.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -93,6 +108,38 @@ pub enum Outcome {
         after: Duration,
         text: String,
     },
+    /// The receiver refuses the address or the credentials. Someone has to repair that, so quick
+    /// retries are of no use.
+    Unavailable {
+        text: String,
+    },
+    /// The request got no response, so it may have arrived. It's retried.
+    Unanswered {
+        text: String,
+    },
+}
+
+impl Outcome {
+    /// The reason for a failure.
+    pub fn error(&self) -> Option<&str> {
+        match self {
+            Self::Delivered => None,
+            Self::Failed { text, .. }
+            | Self::Busy { text, .. }
+            | Self::Unavailable { text }
+            | Self::Unanswered { text } => Some(text),
+        }
+    }
+
+    pub fn error_mut(&mut self) -> Option<&mut String> {
+        match self {
+            Self::Delivered => None,
+            Self::Failed { text, .. }
+            | Self::Busy { text, .. }
+            | Self::Unavailable { text }
+            | Self::Unanswered { text } => Some(text),
+        }
+    }
 }
 
 /// The final result of an event for one handler.
@@ -101,8 +148,13 @@ pub enum End {
     Delivered,
     /// Failed with a permanent error.
     Refused(String),
-    /// Failed until the timeout. Holds the last error.
+    /// A [`Persistence::Expiring`] event has failed until the timeout. Holds the last error.
     GivenUp(String),
+    /// The receiver is unavailable, and still needs the event. `is_refusal` is true after an
+    /// [`Outcome::Unavailable`], and false if the receiver keeps failing.
+    Postponed {
+        is_refusal: bool,
+    },
     /// Another member has finished it, or the handler was removed.
     Cancelled,
 }
@@ -128,6 +180,8 @@ pub struct Finished {
     pub event: Arc<Event>,
     pub end: End,
     pub attempts: u32,
+    /// True if an attempt was [unanswered](Outcome::Unanswered).
+    pub may_have_arrived: bool,
 }
 
 /// Statistics of one handler.
@@ -137,7 +191,7 @@ pub struct DeliveryCounters {
     pub refused: u64,
     pub given_up: u64,
     pub cancelled: u64,
-    /// Attempts after the first.
+    /// Attempts after the first, and attempts while the receiver is unavailable.
     pub retries: u64,
     /// Events that are pending now, including the running ones.
     pub pending: usize,
@@ -195,13 +249,20 @@ impl Delivery {
         key: u128,
         event: Arc<Event>,
         since: Duration,
+        persistence: Persistence,
     ) {
         self.shared.now = self.shared.now.max(now);
-        self.update(handler, |queue, shared| queue.push(key, event, since, shared));
+        self.update(handler, |queue, shared| queue.push(key, event, since, persistence, shared));
+    }
+
+    /// Counts postponed events that the caller has dropped.
+    pub fn count_given_up(&mut self, handler: &HandlerName, count: usize) {
+        self.update(handler, |queue, _| queue.count_given_up(count));
     }
 
     /// Prevents further attempts. A running attempt continues; if it fails with a retryable error,
-    /// the event ends as cancelled. Returns false if the key was not pending.
+    /// the event ends as cancelled, or as postponed if it has failed for long enough. Returns false
+    /// if the key was not pending.
     pub fn cancel(&mut self, handler: &HandlerName, key: u128) -> bool {
         self.queues.contains_key(handler)
             && self.update(handler, |queue, shared| queue.cancel(key, shared))
@@ -227,10 +288,7 @@ impl Delivery {
     ) -> Option<Retry> {
         self.shared.now = self.shared.now.max(now);
         let handler = self.running.remove(&token)?;
-        self.update(&handler, |queue, shared| {
-            queue.end_attempt(token.0, outcome, shared);
-            queue.retry(token.0)
-        })
+        self.update(&handler, |queue, shared| queue.end_attempt(token.0, outcome, shared))
     }
 
     /// Ends an attempt that was not started after all, and cancels its event.
@@ -240,7 +298,7 @@ impl Delivery {
         }
     }
 
-    /// Makes retries due and gives up old events.
+    /// Makes retries due and ends old events.
     pub fn handle_timeout(&mut self, now: Duration) {
         self.shared.now = self.shared.now.max(now);
         while let Some((_, handler)) = self.timers.first().filter(|(due, _)| *due <= now).cloned() {

@@ -140,6 +140,12 @@ impl Handler {
         self.action.kind.name == "exec"
     }
 
+    /// True if its events are given up after the delivery timeout. A program may act on an event,
+    /// which does harm when that is long out of date.
+    pub fn events_expire(&self) -> bool {
+        self.action.kind.name == "exec"
+    }
+
     /// Its `notify` block.
     pub fn policy(&self) -> Option<&Policy> {
         self.policy.as_deref()

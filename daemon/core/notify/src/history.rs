@@ -130,7 +130,7 @@ pub enum DeliveryState {
     Silenced,
     /// Suppressed by another alert.
     Inhibited,
-    /// Not sent within `delivery-timeout`.
+    /// Not sent within `delivery-timeout`, and out of date.
     GivenUp,
     Refused,
     Sent,

@@ -15,7 +15,7 @@
 //!    ([`WaitReason`]).
 //!
 //!    After either, the crate `dedup` decides which member sends it.
-//! 4. [`Delivery`] decides when it is attempted, retried or given up ([`End`]).
+//! 4. [`Delivery`] decides when it is attempted, retried or postponed ([`End`]).
 //! 5. [`AlertRecord`] is what the history says about all of this ([`DeliveryState`]).
 //!
 //! `member::events` runs the stages in a member, and `replay::Receivers` runs them in a rule test.
@@ -52,7 +52,8 @@ mod history;
 pub use acknowledgement::{Acknowledgement, Acknowledgements};
 pub use calendar::{Calendar, InvalidPeriod};
 pub use delivery::{
-    Attempt, Delivery, DeliveryCounters, DeliveryLimits, End, Finished, Outcome, Retry, Token,
+    Attempt, Delivery, DeliveryCounters, DeliveryLimits, End, Finished, Outcome, Persistence,
+    Retry, Token,
 };
 pub use handler::{Handler, HandlerError};
 pub use handlers::Handlers;

@@ -15,6 +15,7 @@ mod tests;
 mod waits_and_reminders;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use alert::{AlertGroup, Body, Event, GroupKey, HandlerName, Inhibitions, Level, Report};
@@ -215,6 +216,27 @@ impl Reporter {
                 self.outputs.push_back(ReporterOutput::Save(SavedAlert::none(&name, id.clone())));
             }
         }
+    }
+
+    /// Drops the levels that alerts of a group no longer have, and that no message has reported, if
+    /// they became due within this range. Returns true if there were any.
+    pub fn forget_missed(&mut self, now: Time, key: GroupKey, due: &RangeInclusive<Time>) -> bool {
+        let Some(group) = self.groups.get_mut(&key) else { return false };
+        let name = group.handler.clone();
+        let mut missed = Vec::new();
+        for (id, candidate) in &mut group.candidates {
+            let is_overdue = candidate.due.is_some_and(|at| due.contains(&at));
+            if is_overdue && (candidate.peak.take().is_some() || candidate.has_ended) {
+                missed.push((id.clone(), candidate.has_ended));
+            }
+        }
+        for (id, has_ended) in &missed {
+            if *has_ended {
+                self.remove_candidate(now, &name, id);
+            }
+            self.outputs.push_back(ReporterOutput::Save(self.saved(&name, id)));
+        }
+        !missed.is_empty()
     }
 
     /// Call this when the states of a topic were deleted, so that its groups stop waiting for the

@@ -108,6 +108,11 @@ pub struct Http {
     pub rate_limited: u16,
     /// For a service that reports failures in the body of a 2xx response.
     pub check: Option<BodyCheck>,
+    /// Texts in such a failure that blame the credentials or the destination, not the content.
+    pub unavailable: &'static [&'static str],
+    /// For a request that closes an incident: true if the body of a 404 response comes from the
+    /// service itself, and says that there is no such incident. That counts as success.
+    pub already_closed: Option<fn(&str) -> bool>,
     /// A fallback request, sent once if the error message contains the given text.
     pub instead: Option<(&'static str, Box<Http>)>,
     /// Requests to the same host that follow this one, and add to it. The delivery is retried if
@@ -145,6 +150,8 @@ impl Http {
             refusal,
             rate_limited: 429,
             check: None,
+            unavailable: &[],
+            already_closed: None,
             instead: None,
             then: Vec::new(),
         }

@@ -79,7 +79,8 @@ fn describe(output: Output) -> String {
                 worker.unwrap_or_default()
             )
         }
-        Output::Send(_, Message::Unknown) => unreachable!("no member sends it"),
+        Output::Dropped { events, .. } => format!("drop {} events", events.len()),
+        Output::Send(_, Message::Probe(_) | Message::Unknown) => unreachable!("no member sends it"),
     }
 }
 
@@ -462,7 +463,7 @@ fn a_member_tells_what_is_done_and_what_waits() {
 }
 
 #[test]
-fn events_are_dropped_while_256_mebibytes_wait() {
+fn the_oldest_events_are_evicted_when_256_mebibytes_wait() {
     let mut subject = Subject::new(1, 2);
     let message: model::Str = "x".repeat(1 << 20).into();
     let large = |at| {
@@ -470,11 +471,11 @@ fn events_are_dropped_while_256_mebibytes_wait() {
         Arc::make_mut(&mut large.body).message = message.clone();
         Arc::new(large)
     };
-    let added = (1..=300).filter(|at| subject.add(&large(*at), None)).count();
-    assert_eq!((added, subject.dedup.counters().overflowed), (256, 44));
-    assert!(!subject.add(&large(1), None), "it is waiting already");
-
-    subject.take(Progressed(2, Some(0)));
-    let added = (301..=310).filter(|at| subject.add(&large(*at), None)).count();
-    assert_eq!(added, 2);
+    assert!((1..=300).all(|at| subject.add(&large(at), None)));
+    let waiting: Vec<_> =
+        subject.dedup.waiting().map(|pending| pending.event.body.time.0).collect();
+    let evicted = subject.dedup.counters().overflowed as i64;
+    assert!((44..=44 + 9).contains(&evicted), "{evicted}");
+    assert_eq!(waiting, (evicted + 1..=300).collect::<Vec<_>>());
+    assert!(!subject.add(&large(300), None), "it is waiting already");
 }

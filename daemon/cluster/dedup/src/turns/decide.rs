@@ -18,7 +18,11 @@ impl Dedup {
         let delay = self.config.delay_per_member;
         let me = self.config.me;
         let Some(queue) = self.queues.get_mut(&id) else { return };
-        let Some(next) = cluster.next(queue.events.values()) else {
+        let overtaking = queue.failures.overtaking.and_then(|at| {
+            let next = cluster.next(queue.events.get(&at).into_iter())?;
+            (next.not_before <= now && !next.is_skipped).then_some(next)
+        });
+        let Some(next) = overtaking.or_else(|| cluster.next(queue.events.values())) else {
             if queue.sending.is_none() {
                 self.remove_queue(id);
             }
@@ -37,7 +41,8 @@ impl Dedup {
             self.hand_over(id, &order);
             None
         } else {
-            let turn = queue.turn(me, &order, delay, next.not_before);
+            let has_turn = !queue.failures.is_parked() || next.is_skipped;
+            let turn = queue.turn(me, &order, delay, next.not_before).filter(|_| has_turn);
             if turn.is_some() && next.is_skipped && next.not_before <= now {
                 self.advance(id, next.event.body.position);
                 self.send_progress(id, &cluster.audience(&next.event));
@@ -75,21 +80,23 @@ impl Dedup {
         Some(progress_at.min(stop_at))
     }
 
-    fn start(&mut self, id: QueueId, next: Next) {
+    pub(super) fn start(&mut self, id: QueueId, next: Next) {
         let Some(queue) = self.queues.get_mut(&id) else { return };
         let Next { event, not_before, .. } = next;
         let position = event.body.position;
+        // The time before the event was due does not count towards the delivery timeout.
+        let since = queue.events[&position].since.max(not_before);
         queue.sending = Some(Sending {
             position,
             since: self.now,
+            due_since: since,
             progress_at: self.now + PROGRESS_AFTER,
             is_stopping: false,
             keeps_turn: false,
         });
         queue.worker = Some(self.config.me);
-        // The time before the event was due does not count towards the delivery timeout.
-        let since = queue.events[&position].since.max(not_before);
         let handler = handler_name(queue);
-        self.outputs.push_back(Output::Start { queue: id, handler, event, since });
+        let may_retry = self.is_worth_retries(&self.queues[&id], &handler);
+        self.outputs.push_back(Output::Start { queue: id, handler, event, since, may_retry });
     }
 }

@@ -4,9 +4,9 @@
 use std::sync::Arc;
 
 use alert::{Event, HandlerName, HandlerSpec, Position};
-use dedup::{Message, QueueId};
+use dedup::{Message, QueueId, Resumption, Unavailable};
 use model::MemberId;
-use notify::{Attempt, End, Finished, Handler, Outcome, Token};
+use notify::{Attempt, End, Finished, Handler, Outcome, Persistence, Token};
 
 use super::{Effect, Events};
 use crate::output::Output;
@@ -26,13 +26,21 @@ impl Events {
             dedup::Output::Send(_, Message::Offer(offer))
                 if self.order.provisional.contains(&offer.event) => {}
             dedup::Output::Send(to, message) => self.effects.push_back(Effect::Send(to, message)),
-            dedup::Output::Start { queue, handler, event, since } => {
-                if self.sender_of(&handler, &event).is_some() {
-                    // A queue sends one event at a time, so its id is a unique key.
-                    self.delivery.offer(now, &handler, queue.0, event, since);
-                } else {
+            dedup::Output::Start { queue, handler, event, since, may_retry } => {
+                let Some(sender) = self.sender_of(&handler, &event) else {
                     self.dedup.ended(now, queue, true, &self.order);
-                }
+                    return;
+                };
+                let persistence = match may_retry {
+                    _ if sender.events_expire() => Persistence::Expiring,
+                    true => Persistence::Retried,
+                    false => Persistence::OneAttempt,
+                };
+                // A queue sends one event at a time, so its id is a unique key.
+                self.delivery.offer(now, &handler, queue.0, event, since, persistence);
+            }
+            dedup::Output::Dropped { queue, handler, events, reason } => {
+                self.events_dropped(queue, &handler, &events, reason);
             }
             dedup::Output::Stop { queue, handler } => {
                 let was_pending = self.delivery.cancel(&handler, queue.0);
@@ -58,16 +66,18 @@ impl Events {
     pub(super) fn delivery_finished(&mut self, finished: &Finished) {
         let Finished { event, handler, key, end, .. } = finished;
         let queue = QueueId(*key);
-        let is_final = *end != End::Cancelled;
+        if *end == End::Delivered {
+            self.resume(handler, Resumption::Delivered(queue));
+        }
         if event.group.is_some() {
             self.message_finished(finished);
-            self.dedup.ended(self.now.elapsed, queue, is_final, &self.order);
+            self.end_turn(finished);
             return;
         }
         if let Some(record) = self.finished_record(event, finished) {
             self.record(event, record);
         }
-        if matches!(end, End::Refused(_) | End::GivenUp(_)) {
+        if matches!(end, End::Refused(_) | End::GivenUp(_) | End::Postponed { .. }) {
             self.group_messages.handle_failure(self.now.wall, handler, &event.body.id);
         }
         if *end == End::Delivered {
@@ -75,10 +85,29 @@ impl Events {
             self.restore_if_withdrawn(event, &handler.handler);
             self.note_delivery(event, &handler.handler);
         }
-        self.dedup.ended(self.now.elapsed, queue, is_final, &self.order);
+        self.end_turn(finished);
         self.resend_overtaken(queue..=queue);
         if *end == End::Delivered {
             self.resend_other_version(event, &handler.handler);
+        }
+    }
+
+    /// Tells de-duplication how a delivery has ended.
+    fn end_turn(&mut self, finished: &Finished) {
+        let now = self.now.elapsed;
+        let queue = QueueId(finished.key);
+        if finished.may_have_arrived {
+            self.dedup.note_uncertain(queue);
+        }
+        match finished.end {
+            End::Postponed { is_refusal } => {
+                let why = if is_refusal { Unavailable::Refused } else { Unavailable::Down };
+                self.dedup.park(now, queue, why, &self.order);
+            }
+            End::Cancelled => self.dedup.ended(now, queue, false, &self.order),
+            End::Delivered | End::Refused(_) | End::GivenUp(_) => {
+                self.dedup.ended(now, queue, true, &self.order);
+            }
         }
     }
 
@@ -119,6 +148,7 @@ impl Events {
         let handler = self.handlers.put(name, spec).map_err(|why| why.to_string())?;
         self.delivery.set_parallel(name, handler.parallel());
         self.delivery.forget_error(name);
+        self.resume(name, Resumption::Edited);
         self.states.show_topic(&name.topic);
         self.handlers_changed(&name.topic);
         Ok(())

@@ -90,10 +90,12 @@ impl Events {
         let ended = self.forwarder.running.extract_if(.., |_, running| *running == token).next();
         let Some((key, _)) = ended else { return };
         match outcome {
-            Outcome::Delivered | Outcome::Failed { retryable: false, .. } => {
+            Outcome::Delivered
+            | Outcome::Failed { retryable: false, .. }
+            | Outcome::Unavailable { .. } => {
                 self.group_messages.finish_acknowledgement(key);
             }
-            Outcome::Failed { retryable: true, .. } => {}
+            Outcome::Failed { retryable: true, .. } | Outcome::Unanswered { .. } => {}
             Outcome::Busy { after, .. } => {
                 self.forwarder.next_start = self.now.elapsed + (*after).clamp(PACE, MAX_PAUSE);
             }

@@ -5,6 +5,7 @@
 //! the reporter is told when to consider the group again. So no due message is forgotten.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use alert::{Event, GroupKey, HandlerName, Report, Topics};
@@ -207,6 +208,16 @@ impl GroupMessages {
         self.reporter.handle_failure(now, handler, id);
     }
 
+    /// See [`Reporter::forget_missed`].
+    pub(super) fn forget_missed(
+        &mut self,
+        now: Time,
+        key: GroupKey,
+        due: &RangeInclusive<Time>,
+    ) -> bool {
+        self.reporter.forget_missed(now, key, due)
+    }
+
     pub(super) fn restore(&mut self, now: Time, reports: Vec<Report>) {
         for report in reports {
             self.reporter.merge(now, report);
@@ -271,7 +282,7 @@ impl GroupMessages {
         let Finished { handler, end, .. } = finished;
         let queue = QueueId(finished.key);
         let message = self.attempted.remove(&queue)?;
-        if matches!(end, End::Refused(_) | End::GivenUp(_)) {
+        if matches!(end, End::Refused(_) | End::GivenUp(_) | End::Postponed { .. }) {
             for event in &message.news {
                 self.handle_failure(now, handler, &event.body.id);
             }
@@ -281,7 +292,7 @@ impl GroupMessages {
             End::Refused(_) if !is_rejection_final => {
                 ended.is_refused_again = self.refused.contains(&queue);
                 self.refused.insert(queue);
-                // Someone may repair the key or the address, so the message is tried again.
+                // The next message may have other content, or someone may repair the template.
                 self.postpone(queue, now.plus(REFUSAL_BACK_OFF));
             }
             End::Delivered | End::Refused(_) => {
@@ -293,7 +304,7 @@ impl GroupMessages {
                 ended.report = Some(report);
                 self.queued.remove(&queue);
             }
-            End::GivenUp(_) | End::Cancelled => {}
+            End::GivenUp(_) | End::Postponed { .. } | End::Cancelled => {}
         }
         Some(ended)
     }

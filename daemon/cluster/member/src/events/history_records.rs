@@ -131,8 +131,8 @@ impl Events {
         DeliveryRecord { reason, ..self.new_record(event, handler, state) }
     }
 
-    /// The end of a delivery by this member. Returns `None` if another member goes on with it, or
-    /// if it was cancelled before any attempt.
+    /// The end of a delivery by this member. Returns `None` if it goes on later or on another
+    /// member, or if it was cancelled before any attempt.
     pub(super) fn finished_record(
         &self,
         event: &Event,
@@ -142,6 +142,7 @@ impl Events {
             End::Delivered => (DeliveryState::Sent, String::new()),
             End::Refused(why) => (DeliveryState::Refused, why.clone()),
             End::GivenUp(why) => (DeliveryState::GivenUp, why.clone()),
+            End::Postponed { .. } => return None,
             End::Cancelled if finished.attempts == 0 => return None,
             End::Cancelled if self.sender_of(&finished.handler, event).is_none() => {
                 (DeliveryState::GivenUp, "its handler was deleted".to_owned())

@@ -4,8 +4,10 @@
 //! positions only move forward.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
-use alert::Level;
+use alert::{Event, Level};
+use dedup::QueueId;
 use model::Str;
 use model::wire::encode;
 use notify::CollectedEvent;
@@ -25,6 +27,7 @@ impl Events {
         // Each withdrawn range comes with the length of `pending` at its record, because it applies
         // only to the events before that record.
         let mut withdrawn: BTreeMap<RowKey, Vec<_>> = BTreeMap::new();
+        let mut expired = BTreeMap::new();
         let mut collected = Vec::new();
         let mut reports = Vec::new();
         let mut unreported = BTreeMap::new();
@@ -46,6 +49,7 @@ impl Events {
                     pending.clear();
                     positions.clear();
                     withdrawn.clear();
+                    expired.clear();
                 }
                 Record::Withdrawn(topic, id, (first, last)) => {
                     let key = row_key(&topic, &id);
@@ -53,6 +57,9 @@ impl Events {
                         states.remove(&key);
                     }
                     withdrawn.entry(key).or_default().push((pending.len(), first..=last));
+                }
+                Record::Expired(queue, last) => {
+                    expired.insert(queue, (pending.len(), last));
                 }
                 Record::Collected(saved) => collected.push(saved),
                 Record::Report(report) => reports.push(report),
@@ -83,12 +90,23 @@ impl Events {
         for (index, (event, handler)) in pending.into_iter().enumerate() {
             let mut ranges =
                 withdrawn.get(&row_key(&event.topic, &event.body.id)).into_iter().flatten();
-            if !ranges.any(|(end, range)| index < *end && range.contains(&event.body.position)) {
-                let event = self.refresh_restored(event);
-                self.dedup.add(self.now.elapsed, &event, &handler, None, &self.order);
+            let queue = QueueId::new(&event, &handler);
+            let position = event.body.position;
+            let is_dropped = ranges.any(|(end, range)| index < *end && range.contains(&position))
+                || expired.get(&queue).is_some_and(|(end, last)| index < *end && position <= *last);
+            if !is_dropped {
+                self.resume_pending(event, &handler);
             }
         }
         Ok(())
+    }
+
+    fn resume_pending(&mut self, event: Arc<Event>, handler: &Str) {
+        let event = self.refresh_restored(event);
+        if self.dedup.add(self.now.elapsed, &event, handler, None, &self.order) {
+            // The member may have stopped in the middle of an attempt.
+            self.dedup.note_uncertain(QueueId::new(&event, handler));
+        }
     }
 
     /// The reports must be restored first, because they say which recoveries need their texts.
@@ -157,7 +175,11 @@ impl Events {
                 let is_needed = saved.candidate.is_some() && current.candidate.is_some();
                 return is_needed.then(|| encode(&Record::Unreported(current)));
             }
-            Record::Dropped(_) | Record::Forget | Record::Withdrawn(..) | Record::Unknown => false,
+            Record::Dropped(_)
+            | Record::Forget
+            | Record::Withdrawn(..)
+            | Record::Expired(..)
+            | Record::Unknown => false,
         };
         is_needed.then(|| bytes.to_vec())
     }

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use alert::{Body, Event, HandlerName, Position, Reading};
-use dedup::{Message, Offer, Offerer, QueueId};
+use dedup::{Message, Offer, Offerer, QueueId, Resumption};
 use model::{MemberId, Str};
 use notify::{DeliveryRecord, DeliveryState, Route, Unpublished, Verdict};
 
@@ -101,7 +101,17 @@ impl Events {
         match message {
             Message::Progress(progress) => {
                 self.record_done(from, progress.queue, progress.position);
+                let parked = self.dedup.parked_for(progress.queue);
+                let resumed =
+                    parked.filter(|_| self.dedup.done(progress.queue) < progress.position);
                 self.dedup.handle_progress(self.now.elapsed, progress, &self.order);
+                if let Some(handler) = resumed {
+                    self.resume(&handler, Resumption::DoneElsewhere);
+                }
+            }
+            Message::Probe(probe) => {
+                self.dedup.handle_probe(self.now.elapsed, from, &probe, &self.order);
+                self.expire_parked(&probe.handler_name());
             }
             Message::Offer(offer) => self.handle_offer(from, offer),
             Message::Unknown => {}

@@ -127,8 +127,6 @@ impl Events {
                     &self.order,
                 );
                 self.group_messages.note_queued(queue, key);
-                // The placeholder is dropped at once if too many events are waiting.
-                self.queue_is_done(queue);
             }
         }
     }
@@ -177,7 +175,7 @@ impl Events {
         };
         let EndedMessage { message, is_refused_again, report } = ended;
         let group = &message.event.body.id;
-        if finished.end != End::Cancelled {
+        if !matches!(finished.end, End::Cancelled | End::Postponed { .. }) {
             self.failing.remove(QueueId(finished.key));
         }
         // The history gets only the first refusal.

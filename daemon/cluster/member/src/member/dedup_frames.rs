@@ -92,7 +92,7 @@ impl Member {
         // would send them again before it gets to the reports.
         messages.retain(|message| match message {
             Message::Offer(offer) => !self.events.dedup().is_done(&offer.event, &offer.handler),
-            Message::Progress(_) | Message::Unknown => true,
+            Message::Progress(_) | Message::Probe(_) | Message::Unknown => true,
         });
         let frame = Frame { messages, is_handover: self.membership.is_handing_over() };
         self.call(to, Request::Frame(frame), Purpose::Frame);

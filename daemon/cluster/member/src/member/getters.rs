@@ -253,7 +253,7 @@ impl Member {
 
     /// The delivery counters of each handler.
     pub fn deliveries(&self) -> impl Iterator<Item = (&HandlerName, notify::DeliveryCounters)> {
-        self.events.delivery().counters()
+        self.events.delivery_counters()
     }
 
     /// True if the task runs on that member, as far as this one knows.

@@ -243,17 +243,19 @@ fn another_member_sends_what_a_killed_one_has_waited_for() {
 }
 
 #[test]
-fn an_alert_that_ends_during_a_long_outage_of_the_receiver_is_still_reported() {
-    let mut world = cluster("{}");
-    world.outcome = Outcome::Failed { retryable: true, text: "503".into() };
-    raise(&mut world, &ALL, "a1", Level::Critical);
-    world.run(MINUTE);
-    raise(&mut world, &ALL, "a1", Level::Ok);
-    world.run(130 * MINUTE);
-    world.attempts.clear();
-    world.outcome = Outcome::Delivered;
-    world.run(10 * MINUTE);
-    assert_eq!(messages(&mut world), [(Level::Critical, 1), (Level::Ok, 1)]);
+fn an_alert_that_ends_during_an_outage_is_still_reported_within_the_delivery_timeout() {
+    for (minutes, expect) in [(50, &[(Level::Critical, 1), (Level::Ok, 1)][..]), (70, &[])] {
+        let mut world = cluster("{}");
+        world.outcome = Outcome::Failed { retryable: true, text: "503".into() };
+        raise(&mut world, &ALL, "a1", Level::Critical);
+        world.run(MINUTE);
+        raise(&mut world, &ALL, "a1", Level::Ok);
+        world.run(minutes * MINUTE);
+        world.attempts.clear();
+        world.outcome = Outcome::Delivered;
+        world.run(10 * MINUTE);
+        assert_eq!(messages(&mut world), expect, "{minutes}");
+    }
 }
 
 #[test]
@@ -305,7 +307,7 @@ fn an_aggregate_keeps_its_window_over_an_edit_and_a_kill_and_sends_it_once() {
 #[test]
 fn a_message_that_is_refused_is_sent_again_now_and_then_until_the_receiver_is_repaired() {
     let mut world = cluster("{}");
-    world.outcome = Outcome::Failed { retryable: false, text: "401".into() };
+    world.outcome = Outcome::Failed { retryable: false, text: "400".into() };
     raise(&mut world, &ALL, "a1", Level::Critical);
     world.run(10 * MINUTE);
     assert!(messages(&mut world).len() <= 3 * 10, "each member tries at most once a minute");

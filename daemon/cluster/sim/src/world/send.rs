@@ -108,10 +108,8 @@ impl World {
             }
         } else if let Some(after) = arrives {
             let arrives = match outcome {
-                Outcome::Failed { .. } | Outcome::Busy { .. } => {
-                    Happening::Refusal(n, name, handler)
-                }
                 Outcome::Delivered => Happening::Arrival(n, name, handler),
+                _ => Happening::Refusal(n, name, handler),
             };
             self.schedule(after, arrives);
         }

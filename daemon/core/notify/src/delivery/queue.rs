@@ -9,8 +9,8 @@ use model::Str;
 use rustc_hash::FxHashMap;
 
 use super::{
-    Attempt, DeliveryCounters, DeliveryLimits, End, Finished, HandlerName, MIN_BACKOFF, Outcome,
-    Retry, Shared, Token, backoff,
+    Attempt, DeliveryCounters, DeliveryLimits, End, Finished, HandlerName, MAX_RETRYING,
+    MIN_BACKOFF, Outcome, Persistence, Retry, Shared, Token, backoff,
 };
 
 /// Only the oldest event of each id, its *head*, is attempted. The others wait for it.
@@ -58,15 +58,39 @@ struct Pacing {
 struct Entry {
     key: u128,
     event: Arc<Event>,
-    /// The start of the delivery timeout. An attempt that fails after that timeout is the last one.
+    /// Since when the event has been due, on any member.
     since: Duration,
-    /// At this time the event is given up, even if it was never attempted.
+    /// At this time the event ends, even if it was never attempted.
     deadline: Duration,
+    persistence: Persistence,
+    may_have_arrived: bool,
     attempts: u32,
     /// Start of the running attempt.
     started: Option<Duration>,
     cancelled: bool,
     last_backoff: Option<Backoff>,
+}
+
+impl Entry {
+    /// The end of an event that isn't retried any more.
+    fn unsent(&self, error: String, is_refusal: bool) -> End {
+        match self.persistence {
+            Persistence::Expiring => End::GivenUp(error),
+            Persistence::OneAttempt | Persistence::Retried => End::Postponed { is_refusal },
+        }
+    }
+
+    /// True if a failure at this time is the last one. A receiver that `is_throttled` works, and
+    /// only needs time.
+    fn is_out_of_retries(&self, is_throttled: bool, shared: &Shared) -> bool {
+        let timeout = shared.limits.timeout;
+        let limit = match self.persistence {
+            Persistence::OneAttempt => Duration::ZERO,
+            Persistence::Retried if !is_throttled => timeout.min(MAX_RETRYING),
+            Persistence::Retried | Persistence::Expiring => timeout,
+        };
+        self.since + limit <= shared.now
+    }
 }
 
 /// The wait after a failed attempt.
@@ -101,6 +125,7 @@ impl Queue {
         key: u128,
         event: Arc<Event>,
         since: Duration,
+        persistence: Persistence,
         shared: &mut Shared,
     ) {
         if self.by_key.contains_key(&key) {
@@ -119,6 +144,8 @@ impl Queue {
             event,
             since,
             deadline: shared.now + shared.limits.timeout,
+            persistence,
+            may_have_arrived: false,
             attempts: 0,
             started: None,
             cancelled: false,
@@ -162,6 +189,7 @@ impl Queue {
             }
             pacing.ordered_until = end_of(shared.limits.ordered_stagger);
             pacing.credits = pacing.credits.saturating_sub(1);
+            self.counters.retries += u64::from(entry.persistence == Persistence::OneAttempt);
         } else {
             self.due.remove(&token);
             self.retries_running += 1;
@@ -199,58 +227,68 @@ impl Queue {
         }
     }
 
-    pub(super) fn end_attempt(&mut self, token: u64, outcome: Outcome, shared: &mut Shared) {
+    /// Returns `None` unless the event will be attempted again.
+    pub(super) fn end_attempt(
+        &mut self,
+        token: u64,
+        outcome: Outcome,
+        shared: &mut Shared,
+    ) -> Option<Retry> {
         let was_running = self.stop_attempt(token, shared);
         if !was_running {
-            return;
+            return None;
         }
-        if let Outcome::Busy { after, .. } = &outcome {
-            self.busy_until = self.busy_until.max(Some(shared.now + MIN_BACKOFF.max(*after)));
-            self.is_throttled = true;
-        }
-        let entry = self.entries.get_mut(&token).expect("its attempt has just ended");
         self.counters.last_attempt = shared.now;
-        let (delay, text) = match outcome {
+        self.counters.last_error = outcome.error().map(str::to_owned);
+        let entry = self.entries.get_mut(&token).expect("its attempt has just ended");
+        entry.may_have_arrived |= matches!(outcome, Outcome::Unanswered { .. });
+        let (delay, error) = match outcome {
             Outcome::Delivered => {
-                self.counters.last_error = None;
                 self.end(token, End::Delivered, shared);
-                return;
+                return None;
             }
-            Outcome::Failed { retryable: false, text } => (None, text),
-            Outcome::Failed { text, .. } => {
+            // A rejection counts even for a cancelled event, so that the next member does not
+            // repeat the request.
+            Outcome::Failed { retryable: false, text } => {
+                self.end(token, End::Refused(text), shared);
+                return None;
+            }
+            Outcome::Unavailable { text } => (None, text),
+            Outcome::Failed { text, .. } | Outcome::Unanswered { text } => {
                 (Some(backoff(entry.attempts, shared.seed ^ token)), text)
             }
-            Outcome::Busy { after, text } => (Some(after.max(MIN_BACKOFF)), text),
+            Outcome::Busy { after, text } => {
+                let delay = after.max(MIN_BACKOFF);
+                self.busy_until = self.busy_until.max(Some(shared.now + delay));
+                self.is_throttled = true;
+                (Some(delay), text)
+            }
         };
-        self.counters.last_error = Some(text.clone());
-        match delay {
-            // A refusal counts even for a cancelled event, so that the next member does not repeat
-            // the request.
-            None => self.end(token, End::Refused(text), shared),
-            Some(_) if entry.cancelled => self.end(token, End::Cancelled, shared),
-            Some(_) if shared.now >= entry.since + shared.limits.timeout => {
-                self.end(token, End::GivenUp(text), shared);
-            }
-            Some(delay) => {
-                entry.last_backoff = Some(Backoff { until: shared.now + delay, error: text });
-                self.backing_off.insert((shared.now + delay, token));
-            }
-        }
-    }
 
-    /// The last failure of an event that is still pending.
-    pub(super) fn retry(&self, token: u64) -> Option<Retry> {
-        let Entry { key, event, attempts, last_backoff, .. } = self.entries.get(&token)?;
-        Some(Retry {
+        let retry = Retry {
             handler: self.name.clone(),
-            key: *key,
-            event: Arc::clone(event),
-            attempts: *attempts,
-            error: last_backoff.as_ref()?.error.clone(),
-        })
+            key: entry.key,
+            event: Arc::clone(&entry.event),
+            attempts: entry.attempts,
+            error: error.clone(),
+        };
+        let is_last = entry.is_out_of_retries(self.is_throttled, shared);
+        let end = match delay {
+            None => entry.unsent(error, true),
+            Some(_) if is_last => entry.unsent(error, false),
+            Some(_) if entry.cancelled => End::Cancelled,
+            Some(delay) => {
+                entry.last_backoff = Some(Backoff { until: shared.now + delay, error });
+                self.backing_off.insert((shared.now + delay, token));
+                return Some(retry);
+            }
+        };
+        let is_postponed = matches!(end, End::Postponed { .. });
+        self.end(token, end, shared);
+        is_postponed.then_some(retry)
     }
 
-    /// Ends staggers and backoffs, and gives up old events.
+    /// Ends staggers, backoffs and old events.
     pub(super) fn handle_timeout(&mut self, shared: &mut Shared) {
         let now = shared.now;
         self.busy_until.take_if(|until| *until <= now);
@@ -262,7 +300,8 @@ impl Queue {
             let never_tried = "not attempted within the delivery timeout";
             let last_backoff = entry.last_backoff.as_ref();
             let text = last_backoff.map_or(never_tried, |backoff| &backoff.error).to_owned();
-            self.end(token, End::GivenUp(text), shared);
+            let end = entry.unsent(text, false);
+            self.end(token, end, shared);
         }
         while let Some(&(_, token)) = self.backing_off.first().filter(|(until, _)| *until <= now) {
             self.backing_off.pop_first();
@@ -289,9 +328,19 @@ impl Queue {
         let entry = self.entries.get_mut(&token).expect("keys belong to entries");
         entry.cancelled = true;
         if entry.started.is_none() {
-            self.end(token, End::Cancelled, shared);
+            // Behind attempts that hang, most events never get one of their own.
+            let is_postponed = self.counters.last_error.is_some()
+                && entry.persistence != Persistence::Expiring
+                && entry.is_out_of_retries(self.is_throttled, shared);
+            let end =
+                if is_postponed { End::Postponed { is_refusal: false } } else { End::Cancelled };
+            self.end(token, end, shared);
         }
         true
+    }
+
+    pub(super) fn count_given_up(&mut self, count: usize) {
+        self.counters.given_up += count as u64;
     }
 
     pub(super) fn cancel_all(&mut self, shared: &mut Shared) {
@@ -312,7 +361,7 @@ impl Queue {
 
     /// Removes an entry and reports its end. If it was a head, the next event of its id follows.
     fn end(&mut self, token: u64, end: End, shared: &mut Shared) {
-        let Entry { key, event, attempts, last_backoff, .. } =
+        let Entry { key, event, attempts, last_backoff, may_have_arrived, .. } =
             self.entries.remove(&token).expect("an entry ends once");
         self.by_key.remove(&key);
         if self.entries.is_empty() {
@@ -336,6 +385,7 @@ impl Queue {
             End::Refused(_) => self.counters.refused += 1,
             End::GivenUp(_) => self.counters.given_up += 1,
             End::Cancelled => self.counters.cancelled += 1,
+            End::Postponed { .. } => {}
         }
         shared.finished.push_back(Finished {
             handler: self.name.clone(),
@@ -343,6 +393,7 @@ impl Queue {
             event,
             end,
             attempts,
+            may_have_arrived,
         });
     }
 }

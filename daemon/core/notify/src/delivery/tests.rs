@@ -36,7 +36,7 @@ impl World {
     /// Offers an event to handler h.
     fn offer(&mut self, key: u128, id: &str) {
         let event = Arc::new(event("t", id, Level::Info, key as i64));
-        self.machine.offer(self.now, &name("h"), key, event, self.now);
+        self.machine.offer(self.now, &name("h"), key, event, self.now, Persistence::Expiring);
     }
 
     fn start(&mut self) -> Vec<Attempt> {
@@ -334,11 +334,35 @@ fn an_event_that_has_waited_elsewhere_for_long_is_tried_once_and_then_given_up()
     let mut w = World::new(limits());
     w.now = limits().timeout * 3;
     let event = Arc::new(event("t", "a", Level::Info, 1));
-    w.machine.offer(w.now, &name("h"), 1, event, limits().timeout);
+    w.machine.offer(w.now, &name("h"), 1, event, limits().timeout, Persistence::Expiring);
     let running = w.start();
     assert_eq!(World::keys(&running), [1], "it may arrive");
     w.fail(&running[0]);
     assert_eq!(w.ends(), [(1, End::GivenUp("500".into()))]);
+}
+
+#[test]
+fn an_event_is_postponed_when_retries_are_of_no_use() {
+    use Persistence::{OneAttempt, Retried};
+    let refusal = Outcome::Unavailable { text: "404".into() };
+    let failure = Outcome::Failed { retryable: true, text: "503".into() };
+    let busy = Outcome::Busy { after: secs(1), text: "429".into() };
+    for (persistence, waited, outcome, expect) in [
+        (Retried, 0, &refusal, Some(true)),
+        (Retried, 299, &failure, None),
+        (Retried, 300, &failure, Some(false)),
+        (Retried, 300, &busy, None),
+        (Retried, 3_600, &busy, Some(false)),
+        (OneAttempt, 0, &failure, Some(false)),
+    ] {
+        let mut w = World::new(limits());
+        let event = Arc::new(event("t", "a", Level::Info, 1));
+        w.machine.offer(secs(waited), &name("h"), 1, event, secs(0), persistence);
+        let attempt = w.start().remove(0);
+        let retry = w.machine.handle_outcome(secs(waited), attempt.token, outcome.clone());
+        let expect = Vec::from_iter(expect.map(|is_refusal| (1, End::Postponed { is_refusal })));
+        assert_eq!((retry.is_some(), w.ends()), (true, expect), "{waited} {outcome:?}");
+    }
 }
 
 #[test]
@@ -374,7 +398,7 @@ fn events_of_a_removed_handler_are_cancelled() {
     for handler in ["x", "y"] {
         for key in 0..3 {
             let event = Arc::new(event("t", &format!("id{key}"), Level::Info, 1));
-            w.machine.offer(w.now, &name(handler), key, event, w.now);
+            w.machine.offer(w.now, &name(handler), key, event, w.now, Persistence::Retried);
         }
     }
     let running = w.start();
@@ -448,7 +472,7 @@ fn pace(number: u128) {
     for key in 0..number {
         let event = Arc::clone(&events[(key % 100) as usize]);
         let now = Duration::from_micros(key as u64);
-        machine.offer(now, &name("h"), key, event, now);
+        machine.offer(now, &name("h"), key, event, now, Persistence::Retried);
         while let Some(attempt) = machine.poll_attempt() {
             machine.handle_outcome(secs(1), attempt.token, Outcome::Delivered);
         }

@@ -66,7 +66,8 @@ fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
     // Limits: docs.opsgenie.com/docs/alert-api
     if c.body().level == Level::Ok {
         let note = json!({"note": fit(message, 25_000)});
-        return Ok(post(c, &action_url(c, c.text("recovery_action")), &note).into());
+        let http = post(c, &action_url(c, c.text("recovery_action")), &note);
+        return Ok(Http { already_closed: Some(is_unknown_alert), ..http }.into());
     }
     let alert = alert(c, &alias(c), id, message);
     let mut http = post(c, base_url(c), &alert);
@@ -156,6 +157,14 @@ fn alert(c: &Context<'_>, alias: &str, id: &str, message: &str) -> Value {
     }))
 }
 
+/// A proxy or a wrong URL causes a 404 too, but without a word about the alert.
+fn is_unknown_alert(body: &str) -> bool {
+    let answer: Value = serde_json::from_str(body).unwrap_or_default();
+    let message = answer["message"].as_str().unwrap_or_default().to_lowercase();
+    message.starts_with("alert ")
+        && ["not exist", "not found"].iter().any(|end| message.contains(end))
+}
+
 fn refusal(service: &str, status: u16, body: &str) -> String {
     let answer: Value = serde_json::from_str(body).unwrap_or_default();
     match answer["message"].as_str() {
@@ -242,6 +251,17 @@ mod tests {
             let kept = names.into_iter().filter(|name| alert["details"][*name].is_string());
             assert_eq!(kept.collect::<String>(), expect, "{sizes:?}");
             assert!(alert["details"].to_string().len() <= 8_000, "{sizes:?}");
+        }
+    }
+
+    #[test]
+    fn only_a_404_about_the_alert_means_that_it_is_closed() {
+        for (body, expect) in [
+            (r#"{"message": "Alert with alias [YQ==] does not exist"}"#, true),
+            (r#"{"message": "No handler found"}"#, false),
+            ("404 page not found", false),
+        ] {
+            assert_eq!(super::is_unknown_alert(body), expect, "{body}");
         }
     }
 }

@@ -92,8 +92,20 @@ fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
         "attachments": [without_empty(attachment)],
     });
     let http = Http::json("Slack", c.text("url"), &without_empty(body)).bearer(c.text("token"));
-    Ok(Http { check: Some(check), ..http }.into())
+    Ok(Http { check: Some(check), unavailable: UNAVAILABLE, ..http }.into())
 }
+
+/// The errors of `chat.postMessage` for which a webhook responds with 403, 404 or 410.
+const UNAVAILABLE: &[&str] = &[
+    "account_inactive",
+    "channel_not_found",
+    "invalid_auth",
+    "is_archived",
+    "missing_scope",
+    "not_authed",
+    "token_expired",
+    "token_revoked",
+];
 
 /// Webhooks use the status, but `chat.postMessage` reports its errors with 200.
 fn check(body: &str) -> Option<Rejection> {

@@ -106,7 +106,7 @@ impl RunningAttempt {
             Err(text) if self.has_next_member().await => retryable(text),
             Err(text) => permanent(text),
         };
-        if let Outcome::Failed { text, .. } | Outcome::Busy { text, .. } = &mut outcome {
+        if let Some(text) = outcome.error_mut() {
             *text = secrets::redact(self.handler.spec(), text);
         }
         self.report(&outcome);
@@ -148,7 +148,9 @@ impl RunningAttempt {
                 return;
             }
             Outcome::Failed { retryable, text } => (*retryable, text),
-            Outcome::Busy { text, .. } => (true, text),
+            Outcome::Busy { text, .. }
+            | Outcome::Unavailable { text }
+            | Outcome::Unanswered { text } => (true, text),
         };
         // An outage of a receiver fails every attempt for every event. A retry must not hide the
         // first loss of an event, so the two count as different causes.
@@ -193,6 +195,6 @@ async fn within(limit: Duration, attempt: impl Future<Output = Result<(), Outcom
     match tokio::time::timeout(limit, attempt).await {
         Ok(Ok(())) => Outcome::Delivered,
         Ok(Err(failed)) => failed,
-        Err(_) => retryable(format!("no response within {limit:?}")),
+        Err(_) => Outcome::Unanswered { text: format!("no response within {limit:?}") },
     }
 }

@@ -8,7 +8,7 @@ use app::App;
 use axum::extract::{Extension, Path};
 use dataplane::output::deliver::secrets::redact;
 use model::Str;
-use notify::{Handler, Outcome};
+use notify::Handler;
 use platform::access::auth::permissions::Caller;
 use platform::system::{audit, clock};
 use serde_json::json;
@@ -68,10 +68,7 @@ async fn attempt(app: &App, handler: &Handler, level: Level, text: String) -> Op
     }
     let action = handler.action();
     let privileged = handler.spec().privileged;
-    match app.services.attempt(action.kind, &action.options, &Arc::new(event), privileged).await {
-        Outcome::Delivered => None,
-        Outcome::Failed { text, .. } | Outcome::Busy { text, .. } => {
-            Some(redact(handler.spec(), &text))
-        }
-    }
+    let event = Arc::new(event);
+    let outcome = app.services.attempt(action.kind, &action.options, &event, privileged).await;
+    outcome.error().map(|text| redact(handler.spec(), text))
 }

@@ -8,7 +8,6 @@ use app::App;
 use axum::body::Bytes;
 use axum::extract::{OriginalUri, Path, State};
 use dataplane::influxdb::Clients;
-use notify::Outcome;
 use platform::system::{audit, clock};
 use receiver::{HandlerKind, KINDS};
 use serde_json::{Map, Value, json};
@@ -85,10 +84,8 @@ pub(crate) async fn run(
         Service::Receiver(kind) => {
             let (event, options) = kind.sample(&given, clock::now()).map_err(undecoded)?;
             audit::record("test", format_args!("service {name}"));
-            match app.services.attempt(kind, &options, &event, false).await {
-                Outcome::Delivered => String::new(),
-                Outcome::Failed { text, .. } | Outcome::Busy { text, .. } => text,
-            }
+            let outcome = app.services.attempt(kind, &options, &event, false).await;
+            outcome.error().unwrap_or_default().to_owned()
         }
     };
     Ok(compact(&json!({"success": message.is_empty(), "message": message})))

@@ -53,7 +53,7 @@ impl Heartbeat {
                     Ok(post) => services.attempt(post.kind, &post.options, &event, false).await,
                     Err(error) => Outcome::Failed { retryable: false, text: error.to_string() },
                 };
-            if let Outcome::Failed { text, .. } | Outcome::Busy { text, .. } = outcome {
+            if let Some(text) = outcome.error() {
                 tracing::error!(service = "alert", error = text, "failed to send the heartbeat");
             }
         });

@@ -68,7 +68,7 @@ async fn send(services: &Services, handler: &Handler, event: &Arc<Event>) -> Out
 }
 
 fn log(handler: &Handler, outcome: &Outcome) {
-    let (Outcome::Failed { text, .. } | Outcome::Busy { text, .. }) = outcome else {
+    let Some(text) = outcome.error() else {
         tracing::info!("forwarded the acknowledgement");
         return;
     };

@@ -132,8 +132,7 @@ pub(super) fn tls_config(section: &Options) -> Result<Arc<rustls::ClientConfig>,
     connect::client_config(&tls).map(Arc::new).map_err(|_| UNUSABLE.to_owned())
 }
 
-/// A 2xx status is success, unless the body reports a failure. A 4xx status other than 408, 425 and
-/// 429 is a permanent failure.
+/// A 2xx status is success, unless the body reports a failure. See [`failure`] for the others.
 pub(super) async fn attempt(client: &reqwest::Client, mut http: Http, secrets: Secrets) -> Outcome {
     let then = std::mem::take(&mut http.then);
     let outcome = attempt_one(client, http, secrets.clone()).await;
@@ -143,7 +142,9 @@ pub(super) async fn attempt(client: &reqwest::Client, mut http: Http, secrets: S
     for request in then {
         match attempt_one(client, request, secrets.clone()).await {
             // The service has the alert, even if it lacks the route for an update.
-            Outcome::Delivered | Outcome::Failed { retryable: false, .. } => {}
+            Outcome::Delivered
+            | Outcome::Failed { retryable: false, .. }
+            | Outcome::Unavailable { .. } => {}
             temporary => return temporary,
         }
     }
@@ -154,7 +155,9 @@ async fn attempt_one(client: &reqwest::Client, mut http: Http, secrets: Secrets)
     let instead = http.instead.take();
     let outcome = within(limit(&http), send(client, http, secrets.clone())).await;
     match (instead, &outcome) {
-        (Some((words, other)), Outcome::Failed { text, .. }) if text.contains(words) => {
+        (Some((words, other)), Outcome::Failed { text, .. } | Outcome::Unavailable { text })
+            if text.contains(words) =>
+        {
             within(limit(&other), send(client, *other, secrets)).await
         }
         _ => outcome,
@@ -171,11 +174,17 @@ async fn send(client: &reqwest::Client, http: Http, secrets: Secrets) -> Result<
     let refusal = http.refusal;
     let check = http.check;
     let rate_limited = http.rate_limited;
+    let unavailable = http.unavailable;
+    let already_closed = http.already_closed;
     let request = build(client, http).map_err(|e| permanent(format!("failed to POST: {e}")))?;
     let secrets = secrets.with_request(&request);
     // Errors contain only the host, because path and query may contain a token.
     let host = request.url().host_str().unwrap_or_default().to_owned();
-    let failed = |e| retryable(format!("failed to POST to {host}: {}", secrets.describe(e)));
+    let failed = |error: reqwest::Error| {
+        let was_sent = !error.is_connect() && !error.is_redirect();
+        let text = format!("failed to POST to {host}: {}", secrets.describe(error));
+        if was_sent { Outcome::Unanswered { text } } else { retryable(text) }
+    };
     let mut response = connect::send(client, request).await.map_err(failed)?;
     let status = response.status();
     if status.is_success() {
@@ -187,23 +196,39 @@ async fn send(client: &reqwest::Client, http: Http, secrets: Secrets) -> Result<
         // the service, which would look like a quotation of the URL.
         let is_safe = secrets.screen(&body) == body;
         let text = if is_safe { rejection.text } else { secrets.screen(&rejection.text) };
+        if unavailable.iter().any(|words| body.contains(words)) {
+            return Err(Outcome::Unavailable { text });
+        }
         return Err(Outcome::Failed { retryable: rejection.is_temporary, text });
     }
     let after =
         response.headers().get("Retry-After").and_then(|after| after.to_str().ok()?.parse().ok());
     let body = head(&mut response, CAPTURE_LIMIT).await;
+    if status == 404
+        && already_closed.is_some_and(|says_so| says_so(&String::from_utf8_lossy(&body)))
+    {
+        return Ok(());
+    }
     let text = refusal(service, status.as_u16(), &secrets.screen(&error_text(status, &body)));
     Err(match after {
         Some(seconds) if matches!(status.as_u16(), 429 | 503) => {
             Outcome::Busy { after: Duration::from_secs(seconds), text }
         }
         _ if status == rate_limited => retryable(text),
-        _ => Outcome::Failed { retryable: is_retryable(status.as_u16()), text },
+        _ => failure(status.as_u16(), text),
     })
 }
 
-fn is_retryable(status: u16) -> bool {
-    !(400..500).contains(&status) || matches!(status, 408 | 425 | 429)
+/// Only a rejection of the request's content is final. Any other 4xx status may come from a proxy
+/// in the middle of a deployment, or from credentials that someone is about to renew.
+fn failure(status: u16, text: String) -> Outcome {
+    match status {
+        400 | 409 | 413 | 414 | 415 | 422 | 431 => permanent(text),
+        400..500 if !matches!(status, 408 | 425 | 429) => Outcome::Unavailable { text },
+        // A gateway has passed the request on.
+        504 => Outcome::Unanswered { text },
+        _ => retryable(text),
+    }
 }
 
 pub(crate) fn build(client: &reqwest::Client, http: Http) -> Result<reqwest::Request, String> {

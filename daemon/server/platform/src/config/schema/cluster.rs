@@ -85,9 +85,9 @@ pub(super) static SECTIONS: &[ConfigSection] = &[
         /// is the longest that two members can stay out of sync. A shorter interval uses more
         /// bandwidth.
         "full-sync-interval" = Duration("5m0s"), Within("1s", "24h");
-        /// How long to retry a failed delivery before giving up and logging it. The minimum is 1s.
-        /// A short timeout loses alerts while a receiver is down, and a long one delivers stale
-        /// alerts.
+        /// How long every event is kept for an unavailable receiver. After that, it gets only the
+        /// alerts that are still firing and the recoveries that it needs, and exec gets nothing.
+        /// The minimum is 1s. A short timeout loses brief alerts, and a long one sends stale ones.
         "delivery-timeout" = Duration("1h0m0s"), Within("1s", "8760h");
         /// Also deduplicate handlers defined in TICKscripts. Upstream Kapacitor only deduplicates
         /// topic handlers.

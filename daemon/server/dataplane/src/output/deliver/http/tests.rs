@@ -54,19 +54,25 @@ async fn a_request_arrives_as_it_is_or_has_failed() {
         let plain = |words| (words, Box::new(Http::text("", &url, "plain".to_owned())));
         let request =
             Http { refusal, instead: instead.map(plain), ..Http::text("", &url, body.to_owned()) };
-        let error = match attempt(&client, request, Secrets::default()).await {
-            Outcome::Delivered => String::new(),
-            Outcome::Failed { text, .. } | Outcome::Busy { text, .. } => text,
-        };
-        assert_eq!(error, expect, "{path} {body}");
+        let outcome = attempt(&client, request, Secrets::default()).await;
+        assert_eq!(outcome.error().unwrap_or_default(), expect, "{path} {body}");
         assert_eq!(std::mem::take(&mut *heard.lock().unwrap()), arrived);
     }
 }
 
 #[test]
-fn most_client_errors_are_not_retried() {
-    assert_eq!([400, 404].map(is_retryable), [false; 2]);
-    assert_eq!([302, 408, 425, 429, 500].map(is_retryable), [true; 5]);
+fn only_a_rejection_of_the_content_is_final() {
+    let text = String::new;
+    for (statuses, expect) in [
+        (&[400, 413, 422][..], permanent("")),
+        (&[401, 403, 404, 405, 407, 410], Outcome::Unavailable { text: text() }),
+        (&[302, 408, 425, 429, 500, 503], retryable("")),
+        (&[504], Outcome::Unanswered { text: text() }),
+    ] {
+        for status in statuses {
+            assert_eq!(failure(*status, text()), expect, "{status}");
+        }
+    }
 }
 
 #[tokio::test]
@@ -82,7 +88,7 @@ async fn the_status_and_the_body_decide_whether_a_delivery_is_retried() {
     let check: receiver::BodyCheck =
         |_| Some(receiver::Rejection { text: "Zenoss refused".to_owned(), is_temporary: false });
     for (request, expect) in [
-        (post("403"), "retryable: false"),
+        (post("403"), "Unavailable"),
         (Http { rate_limited: 403, ..post("403") }, "retryable: true"),
         (
             Http { then: vec![put("204"), put("500"), put("never")], ..post("202") },
@@ -90,12 +96,15 @@ async fn the_status_and_the_body_decide_whether_a_delivery_is_retried() {
         ),
         (Http { then: vec![put("404"), put("204")], ..post("202") }, "Delivered"),
         (Http { check: Some(check), ..post("zenoss") }, "Zenoss refused"),
+        (Http { check: Some(check), unavailable: &[""], ..post("zenoss") }, "Unavailable"),
+        (Http { already_closed: Some(|_| true), ..post("404") }, "Delivered"),
+        (Http { already_closed: Some(|_| false), ..post("404") }, "Unavailable"),
     ] {
         let outcome = format!("{:?}", attempt(&client, request, Secrets::default()).await);
         assert!(outcome.contains(expect), "{expect}: {outcome}");
     }
     assert_eq!(
-        heard.lock().unwrap()[2..],
+        heard.lock().unwrap()[2..9],
         [
             "POST /202 ",
             "PUT /204 ",

@@ -1,0 +1,105 @@
+//! Probes the receivers that are unavailable, and sends them what they have missed when they
+//! return. Before either, it drops what has become out of date. `DEDUP.md` explains the design.
+
+use std::sync::Arc;
+
+use alert::{Event, GroupKey, HandlerName, Level};
+use dedup::{Cluster as _, DropReason, PendingEvent, QueueId, Resumption};
+use notify::{DeliveryCounters, DeliveryRecord, DeliveryState};
+
+use super::{Effect, Events};
+use crate::persist::Record;
+
+const OUTDATED: &str = "it was out of date before the receiver accepted it";
+
+impl Events {
+    pub(super) fn probe_receivers(&mut self) {
+        let now = self.now.elapsed;
+        while let Some(handler) = self.dedup.due_probe(now) {
+            self.expire_parked(&handler);
+            self.dedup.probe(now, &handler, &self.order);
+        }
+    }
+
+    /// Call this when there is reason to think that a handler's receiver accepts requests.
+    pub(super) fn resume(&mut self, handler: &HandlerName, why: Resumption) {
+        let now = self.now.elapsed;
+        if self.dedup.note_recovery(now, handler, why) {
+            self.expire_parked(handler);
+            self.dedup.resume(now, handler, why, &self.order);
+        }
+    }
+
+    /// Applies the delivery timeout to the parked queues of a handler.
+    pub(super) fn expire_parked(&mut self, handler: &HandlerName) {
+        for queue in self.dedup.parked(handler).collect::<Vec<_>>() {
+            let Some(PendingEvent { event, .. }) = self.dedup.waiting_in(queue).next() else {
+                continue;
+            };
+            if event.group.is_some() {
+                let key = GroupKey::new(&handler.topic, &handler.handler, &event.body.id);
+                self.expire_missed(queue, key);
+                continue;
+            }
+            // The end isn't in the queue if the handler's `match` or `noRecoveries` has kept it out.
+            let has_ended = |event: &Event| {
+                let state = self.states.version(&event.topic, &event.body.id);
+                state.is_some_and(|state| {
+                    state.level == Level::Ok && event.body.position < state.position
+                })
+            };
+            let timeout = self.delivery_timeout;
+            self.dedup.expire(self.now.elapsed, queue, timeout, has_ended, &self.order);
+        }
+    }
+
+    /// Takes the levels that alerts no longer have out of the next message of a group.
+    fn expire_missed(&mut self, queue: QueueId, key: GroupKey) {
+        if self.dedup.is_uncertain(queue) {
+            return;
+        }
+        // An attempt from before the start of this member may have arrived.
+        let timeout = model::Duration(self.delivery_timeout.as_nanos() as i64);
+        let due = self.started..=self.now.wall.minus(timeout);
+        let has_changed = self.group_messages.forget_missed(self.now.wall, key, &due);
+        if has_changed {
+            // This withdraws the message if it has nothing left to say.
+            self.compose(queue);
+        }
+    }
+
+    /// Handles a [`dedup::Output::Dropped`].
+    pub(super) fn events_dropped(
+        &mut self,
+        queue: QueueId,
+        handler: &HandlerName,
+        events: &[Arc<Event>],
+        reason: DropReason,
+    ) {
+        let Some(last) = events.last() else { return };
+        if last.group.is_some() {
+            self.queue_is_done(queue);
+            return;
+        }
+        self.effects.push_back(Effect::Write(Record::Expired(queue, last.body.position)));
+        // Every member drops these events, but one of them reports that.
+        if reason == DropReason::Outdated && self.order.order(last).first() == Some(&self.me) {
+            self.delivery.count_given_up(handler, events.len());
+            for event in events {
+                let record =
+                    self.new_record(event, handler.handler.clone(), DeliveryState::GivenUp);
+                self.record(event, DeliveryRecord { reason: OUTDATED.to_owned(), ..record });
+            }
+        }
+    }
+
+    /// The counters of each handler. A parked alert counts as pending.
+    pub(crate) fn delivery_counters(
+        &self,
+    ) -> impl Iterator<Item = (&HandlerName, DeliveryCounters)> {
+        self.delivery.counters().map(|(handler, mut counters)| {
+            counters.pending += self.dedup.parked(handler).count();
+            (handler, counters)
+        })
+    }
+}
