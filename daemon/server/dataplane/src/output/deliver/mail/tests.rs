@@ -317,13 +317,13 @@ async fn a_subject_keeps_its_spaces_and_no_line_is_too_long() {
 }
 
 #[tokio::test]
-async fn a_name_with_punctuation_is_quoted() {
+async fn a_name_with_punctuation_is_encoded() {
     let to = ["Lee, Ann (on call) <a@x.example>", "b@x.example (Bö \\\"B\\\")"];
     let (outcome, heard) = send_to(true, "SIZE", &to, "hot").await;
     assert_eq!(outcome, Outcome::Delivered);
-    for start in
-        ["RCPT TO:<a@x.example>", "RCPT TO:<b@x.example>", "To: \"Lee, Ann (on call)\" <a@"]
-    {
+    let name = base64::Engine::encode(&base64::prelude::BASE64_STANDARD, "Lee, Ann (on call)");
+    let header = format!("To: =?utf-8?b?{name}?= <a@x.example>");
+    for start in ["RCPT TO:<a@x.example>", "RCPT TO:<b@x.example>", &header] {
         assert!(heard.iter().any(|said| said.starts_with(start)), "{start}: {heard:?}");
     }
 }
