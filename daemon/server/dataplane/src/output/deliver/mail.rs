@@ -78,8 +78,10 @@ async fn deliver(
     let server = Arc::new(Server::new(name, mail, token, guard));
     let outgoing = Outgoing { sessions: sessions.clone(), server, from: from.email, text };
     let to: Vec<Address> = to.into_iter().map(|mailbox| mailbox.email).collect();
-    let refused = outgoing.send(&to).await.map_err(|Failure { is_temporary, text }| {
-        if is_temporary { retryable(text) } else { permanent(text) }
+    let refused = outgoing.send(&to).await.map_err(|failure| match failure {
+        Failure { is_unauthorized: true, text, .. } => Outcome::Unavailable { text },
+        Failure { is_temporary: true, text, .. } => retryable(text),
+        Failure { text, .. } => permanent(text),
     })?;
 
     let (deferred, rejected): (Vec<_>, Vec<_>) =

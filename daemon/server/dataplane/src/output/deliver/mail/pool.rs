@@ -43,7 +43,7 @@ impl Sessions {
         to: &[Address],
         text: &[u8],
     ) -> Result<Vec<Refused>, Failure> {
-        let temporary = |text| Failure { is_temporary: true, text };
+        let temporary = |text| Failure { is_temporary: true, is_unauthorized: false, text };
         let Ok(_turn) = timeout(MAX_WAIT, self.turns.acquire()).await else {
             return Err(temporary("too many emails are waiting for a connection".to_owned()));
         };

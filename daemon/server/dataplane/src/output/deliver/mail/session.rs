@@ -70,6 +70,8 @@ pub(super) struct Session {
 /// An error after which no recipient has the mail.
 pub(super) struct Failure {
     pub(super) is_temporary: bool,
+    /// True if the server wants other credentials (RFC 4954, section 6).
+    pub(super) is_unauthorized: bool,
     pub(super) text: String,
 }
 
@@ -149,7 +151,13 @@ impl Server {
         let mut text =
             format!("failed to send email through {}: {}", self.host, connect::causes(&**error));
         text.extend(why_anonymous.map(|why| format!(" (not authenticated: {why})")));
-        Failure { is_temporary: !error.downcast_ref().is_some_and(smtp::Error::is_permanent), text }
+        let response = error.downcast_ref::<smtp::Error>();
+        let code = response.and_then(smtp::Error::status).map(u16::from);
+        Failure {
+            is_temporary: !response.is_some_and(smtp::Error::is_permanent),
+            is_unauthorized: matches!(code, Some(530 | 534 | 535 | 538)),
+            text,
+        }
     }
 
     /// Returns the connection, and whether it is encrypted.

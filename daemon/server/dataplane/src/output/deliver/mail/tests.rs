@@ -227,7 +227,7 @@ async fn the_login_is_one_that_the_server_offers_or_else_the_error_says_why_not(
             ((Outcome::Delivered, heard), Ok(line)) => {
                 assert!(heard.iter().any(|said| said == line), "{heard:?}");
             }
-            ((Outcome::Failed { text, .. }, _), Err(part)) => {
+            ((Outcome::Unavailable { text }, _), Err(part)) => {
                 assert!(text.contains(part), "{text}");
             }
             (other, _) => panic!("{offer}: {other:?}"),
