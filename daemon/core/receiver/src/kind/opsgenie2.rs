@@ -261,7 +261,7 @@ mod tests {
             (r#"{"message": "No handler found"}"#, false),
             ("404 page not found", false),
         ] {
-            assert_eq!(super::is_unknown_alert(body), expect, "{body}");
+            assert_eq!(is_unknown_alert(body), expect, "{body}");
         }
     }
 }
