@@ -370,7 +370,8 @@ impl Handle {
         if tokio::time::timeout_at(by(8), self.stopped).await.is_err() {
             tracing::warn!(
                 service = "run",
-                "stopped with events still in flight; they are saved on disk"
+                "stopped with events still in flight; those that are on disk are \
+                 sent after a restart"
             );
         }
         let _ = self.rpc_stop.send(true);

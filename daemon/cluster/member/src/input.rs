@@ -304,6 +304,6 @@ pub enum Command {
     Stage { registers: Vec<RegisterWrite>, rows: Vec<Write> },
     /// Puts staged registers into effect on all members. Other keys are ignored.
     Activate(Vec<RegisterKey>),
-    /// Completes once all earlier writes are durable, so that a GET never shows unsaved data.
+    /// Completes once all earlier writes are durable.
     Barrier,
 }

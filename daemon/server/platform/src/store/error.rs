@@ -48,8 +48,8 @@ pub enum OpenError {
         "the database {} is too old: its data version is {version}, but this release reads \
          version {OLDEST} and later. The data has not been modified. To keep your tasks, templates \
          and handlers, run the kapacitord that wrote it, start this one with an empty data_dir on \
-         other ports, and run `kapacitor import -switch-over URL` with the old server's URL (see \
-         docs/operate.md)", path.display()
+         other ports, and run `kapacitor import -switch-over URL` with the old server's URL and \
+         admin token (see docs/operate.md)", path.display()
     )]
     TooOld { path: PathBuf, version: u64 },
     #[error(transparent)]

@@ -42,7 +42,9 @@ pub(super) fn migrate(database: &Database, version: u64) -> Result<(), DatabaseE
         let committed = plan(database).and_then(|changes| database.write_version(to, &changes));
         committed.map_err(|error| match error {
             StoreError::Read(error) | StoreError::Write(error) => error,
-            other => DatabaseError::Unconvertible { version: from, source: Box::new(other) },
+            StoreError::Row { .. } => {
+                DatabaseError::Unconvertible { version: from, source: Box::new(error) }
+            }
         })?;
         tracing::info!(service = "storage", from, to, "migrated to a new data version");
     }

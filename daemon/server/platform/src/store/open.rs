@@ -15,7 +15,7 @@ use super::error::{DatabaseError, FileError, OpenError, StoreError};
 use super::file_permissions;
 use super::held_file::{HeldFile, MissingFile};
 use super::identity::IdentityFiles;
-use super::journal::{Journal, LOST, Position, SEGMENT_BYTES};
+use super::journal::{Journal, Position, SEGMENT_BYTES};
 use super::lock::lock;
 use super::table::{Change, Row, Table, decode};
 
@@ -59,28 +59,24 @@ impl Store {
 
         let path = database;
         let had_database = path.exists();
+        let mut damage = Vec::new();
         if !had_database && identity.were_written() {
-            tracing::warn!(
-                service = "storage", file = %path.display(),
-                "the database is missing, so this member is starting without definitions or \
-                 users; in a cluster, it recovers the definitions from the other members"
-            );
+            damage.push(DamagedFile::report(path.to_owned(), Lost::Database));
         }
         let database = Database::open(path).map_err(|e| OpenError::from_database(path, e))?;
         let database_file =
             HeldFile::open(path).map_err(FileError::wrap("open the database", path))?;
 
-        let mut damage = Vec::new();
         let mut last_commit = CommitMark::open(&path.with_added_extension("commit"));
         let lost = last_commit.reset(database.last_commit()?);
-        // A new database or a backup has replaced the old one on purpose.
+        // A missing database is already reported, and a backup replaces the old one on purpose.
         if lost > 0 && had_database && !database.is_backup()? {
             damage.push(DamagedFile::report(path.to_owned(), Lost::Commits(lost)));
         }
 
         let dir = data_dir.join("journal");
         if !dir.exists() && identity.were_written() && !database.is_backup()? {
-            tracing::warn!(service = "storage", dir = %dir.display(), "the journal is missing: {LOST}");
+            damage.push(DamagedFile::report(dir.clone(), Lost::Journal));
         }
         let journal = open_journal(&dir, &database, replay)?;
         if journal.lost() > 0 {

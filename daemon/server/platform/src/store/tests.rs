@@ -376,3 +376,21 @@ fn a_damaged_identity_file_is_named_along_with_a_remedy_that_works() {
         }
     }
 }
+
+#[test]
+fn a_database_or_a_journal_that_is_missing_at_startup_is_listed_as_damage() {
+    use super::damage::Lost;
+
+    for (name, lost) in [("kapacitor.redb", Lost::Database), ("journal", Lost::Journal)] {
+        let (keep, dir) = data_dir();
+        let store = open(&dir).expect("created");
+        assert_eq!(store.damage(), []);
+        store.close().expect("closed");
+        // Every member that has run has written its key.
+        std::fs::write(dir.join("cluster.key"), "").expect("written");
+        std::fs::rename(dir.join(name), keep.path().join("away")).expect("moved");
+
+        let store = open(&dir).expect("opened");
+        assert_eq!(Vec::from_iter(store.damage().iter().map(|file| file.lost)), [lost]);
+    }
+}

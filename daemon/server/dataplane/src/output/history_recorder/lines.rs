@@ -37,7 +37,7 @@ pub(super) struct Lines<'a> {
     reader: Option<BufReader<File>>,
     /// True if the file may be growing, so that its last line may be incomplete.
     is_newest: bool,
-    damaged_lines: u64,
+    damaged_count: u64,
     damage: &'a DamageLog,
 }
 
@@ -48,7 +48,7 @@ impl<'a> Lines<'a> {
         if file.as_ref().is_err_and(|error| error.kind() != ErrorKind::NotFound) {
             damage.note(&path, 1);
         }
-        Self { path, reader: file.ok().map(BufReader::new), is_newest, damaged_lines: 0, damage }
+        Self { path, reader: file.ok().map(BufReader::new), is_newest, damaged_count: 0, damage }
     }
 
     /// The next intact line that contains all words.
@@ -85,8 +85,8 @@ impl<'a> Lines<'a> {
     }
 
     fn count_damaged_line(&mut self) {
-        self.damaged_lines += 1;
-        self.damage.note(&self.path, self.damaged_lines);
+        self.damaged_count += 1;
+        self.damage.note(&self.path, self.damaged_count);
     }
 }
 
