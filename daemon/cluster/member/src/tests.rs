@@ -1,5 +1,6 @@
 //! Tests of complete members on an in-memory network.
 
+mod beliefs;
 mod corrections;
 mod cut_off;
 mod days;

@@ -41,6 +41,8 @@ pub(super) struct World {
     pub(super) newer: BTreeSet<usize>,
     /// The receiver's response.
     pub(super) outcome: Outcome,
+    /// Replaces `outcome` for receivers that look at each attempt.
+    pub(super) respond: Option<Respond>,
     /// The pager's response to an acknowledgement. `None` if it hangs.
     pub(super) pager_outcome: Option<Outcome>,
     /// The requests to acknowledge an incident, in order.
@@ -52,6 +54,9 @@ pub(super) struct World {
     /// The host that each member runs on.
     pub(super) hosts: Vec<usize>,
 }
+
+/// Gives the response to an attempt at a time.
+type Respond = Box<dyn FnMut(Duration, &notify::Attempt) -> Outcome>;
 
 /// A request to acknowledge an incident.
 pub(super) struct Forwarded {
@@ -145,6 +150,7 @@ impl World {
             newer: BTreeSet::new(),
             latency: Duration::from_micros(500),
             outcome: Outcome::Delivered,
+            respond: None,
             pager_outcome: Some(Outcome::Delivered),
             forwarded: Vec::new(),
             inbound: BTreeMap::new(),
@@ -513,7 +519,10 @@ impl World {
                     attempt.event.body.id.to_string(),
                     attempt.event.body.time.0,
                 ));
-                let outcome = self.outcome.clone();
+                let outcome = match &mut self.respond {
+                    Some(respond) => respond(self.now, &attempt),
+                    None => self.outcome.clone(),
+                };
                 let input = Input::Attempted { token: attempt.token, outcome };
                 self.schedule(Duration::from_millis(5), Happening::Input(n, life, input));
             }
