@@ -40,7 +40,7 @@ async fn a_failure_inside_a_200_is_refused_or_retried() {
     let cases = [
         ("slack", r#"{"ok":true}"#, "delivered", 1),
         ("slack", "ok", "delivered", 1),
-        ("slack", r#"{"ok":false,"error":"not_in_channel"}"#, "refused", 1),
+        ("slack", r#"{"ok":false,"error":"invalid_blocks"}"#, "refused", 1),
         ("slack", r#"{"ok":false,"error":"internal_error"}"#, "delivered", 2),
         ("teams", "1", "delivered", 1),
         (

@@ -103,6 +103,7 @@ const UNAVAILABLE: &[&str] = &[
     "is_archived",
     "missing_scope",
     "not_authed",
+    "not_in_channel",
     "token_expired",
     "token_revoked",
 ];
