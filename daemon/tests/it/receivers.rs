@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex};
 use axum::Router;
 use serde_json::json;
 
-use crate::daemon::Daemon;
+use crate::daemon::{Daemon, task};
 use crate::wait::{same, until};
 
 /// Starts a service that responds with 200: first with this body, then with an empty one. Returns
@@ -121,4 +121,34 @@ async fn an_acknowledgement_is_forwarded_to_the_incident_in_the_pager() {
         same(&json!(sent), &json!([["trigger", "k", "t/h"], ["acknowledge", "k", "t/h"]]))
     })
     .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_tag_in_a_custom_message_is_escaped_and_the_markup_around_it_is_not() {
+    let (url, requests) = serve("").await;
+    let url = format!("{url:?}");
+    let member =
+        Daemon::with(&[("[[slack]]", "enabled", "true"), ("[[slack]]", "url", &url)]).await;
+    let message = "<!here> *{{ .Tags.host }}* {{ .Tags.host | html }}";
+    let script = format!("stream|from()|alert().crit(lambda: TRUE).message('{message}').slack()");
+    member.define("t", &script).await;
+    member.write("m,host=<!channel> v=1 1").await;
+    let expect = r#""text":"<!here> *&lt;!channel&gt;* &lt;!channel&gt;""#;
+    until("the message", async || {
+        let sent = requests.lock().expect("no panic").concat();
+        if sent.contains(expect) { Ok(()) } else { Err(sent) }
+    })
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_handler_that_cannot_deliver_is_rejected_on_a_topic_and_in_a_script() {
+    let member = Daemon::start().await;
+    let handler = json!({"id": "h", "kind": "smtp", "options": {"to": ["a@x b@x"]}});
+    let script = "stream|from()|alert().crit(lambda: TRUE).email('a@x b@x')";
+    for (path, body) in [("/alerts/topics/t/handlers", handler), ("/tasks", task("t", script))] {
+        let answer = member.ask("POST", path, &body.to_string()).await;
+        assert_eq!(answer.status, 400, "{}", answer.text());
+        assert!(answer.text().contains("invalid to email address"), "{}", answer.text());
+    }
 }

@@ -59,7 +59,7 @@ fn what_earlier_releases_wrote_means_the_same() {
     let digests = Digests { registers: 1, ready: true, ..Digests::default() };
     let sync = Request::Sync { digests, pull_back: true, has_dropped: true };
     recording.check("sync after dropped messages", &sync);
-    let body = alert::Body { insertions: alert::Insertions::whole(), ..(*event().body).clone() };
+    let body = Body { insertions: Insertions::whole(), ..(*event().body).clone() };
     recording.check("inserted values", &body);
     recording.check("inserted values in a state", &body.state());
     recording.check("inserted values in a reading", &alert::Reading::from_body(&body));
