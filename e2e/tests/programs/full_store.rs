@@ -55,8 +55,15 @@ fn alerts_can_be_acknowledged_and_silenced_when_no_definition_fits() {
         json!({"task": {"id": format!("t{n}"), "revision": "1", "script": script(padding), "enabled": false}})
     });
     let changes: Vec<Json> = changes.collect();
-    let answer = member.send("POST", "/managed", &json!({"changes": changes})).expect("accepted");
-    let answer = answer.json();
+    let send = |changes: &[Json]| {
+        member.send("POST", "/managed", &json!({"changes": changes})).expect("accepted").json()
+    };
+    // A request is one commit, so the large scripts that fit come in separate requests.
+    let (large, rest) = changes.split_at(12);
+    for change in large.chunks(1) {
+        assert_eq!(send(change)["rejections"], json!([]));
+    }
+    let answer = send(rest);
     let rejections = answer["rejections"].as_array().expect("a list");
     assert_eq!(rejections[0]["key"]["id"], "t12", "{answer}");
     assert!(rejections.iter().all(|one| one["error"].to_string().contains(NO_ROOM)), "{answer}");

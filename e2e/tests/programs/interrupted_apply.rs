@@ -63,11 +63,14 @@ fn the_alerts_of_a_deleted_task_end_after_a_kill() {
     };
     member.write("cpu value=1").expect("written");
     was_sent("CRITICAL");
+    // A slow disk doesn't delay an alert, but this request waits until its level is stored.
+    member.json("/alerts/topics").expect("a list");
 
     member.arm("written:row");
     member.send("DELETE", "/tasks/cpu", &json!({})).expect_err("the member is killed");
     member.kill();
     member.disarm();
     member.run();
+    assert_eq!(member.json("/tasks").expect("a list")["tasks"], json!([]));
     was_sent("OK");
 }
