@@ -46,6 +46,7 @@ pub enum Stop {
 
 /// An effect for the driver to carry out, in order.
 #[derive(Debug)]
+#[expect(clippy::large_enum_variant, reason = "an output is only kept until it is carried out")]
 pub enum Output {
     Effect(Effect),
     /// Pass this to the member.

@@ -391,6 +391,7 @@ fn a_database_or_a_journal_that_is_missing_at_startup_is_listed_as_damage() {
         std::fs::rename(dir.join(name), keep.path().join("away")).expect("moved");
 
         let store = open(&dir).expect("opened");
-        assert_eq!(Vec::from_iter(store.damage().iter().map(|file| file.lost)), [lost]);
+        let listed: Vec<_> = store.damage().iter().map(|file| file.lost).collect();
+        assert_eq!(listed, [lost]);
     }
 }
