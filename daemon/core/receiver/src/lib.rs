@@ -12,6 +12,7 @@ mod action;
 pub mod kind;
 
 mod context;
+mod destination;
 mod layout;
 mod limits;
 mod mailbox;
@@ -29,6 +30,7 @@ mod tests;
 
 pub use action::Action;
 pub use context::{Context, origin, parse_message, render};
+pub use destination::Destination;
 pub use kind::{
     HandlerKind, KINDS, KindError, Render, Script, Work, keeps_incidents, post, sections,
 };

@@ -19,6 +19,8 @@ pub struct Parameter {
     /// True if its strings are templates although its form is plain text. Stored handlers may have
     /// any text here, so only new ones are checked, and a template that fails is sent as it is.
     pub is_rendered: bool,
+    /// True if it says where alerts go, as opposed to how they look or who may send them.
+    pub(crate) is_destination: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -102,12 +104,17 @@ pub(crate) const FORWARD_ACKNOWLEDGEMENTS: Parameter =
 
 impl Parameter {
     const fn new(name: &'static str, form: Form, script: Option<Signature>) -> Self {
-        Self { name, form, script, is_rendered: false }
+        Self { name, form, script, is_rendered: false, is_destination: false }
     }
 
     /// Sets [`Parameter::is_rendered`].
     pub(crate) const fn rendered(self) -> Self {
         Self { is_rendered: true, ..self }
+    }
+
+    /// Sets [`Parameter::is_destination`].
+    pub(crate) const fn destination(self) -> Self {
+        Self { is_destination: true, ..self }
     }
 
     /// Sets the signature of the script property.

@@ -27,7 +27,7 @@ const CLOCK_ALLOWANCE: Duration = Duration::from_secs(60);
 
 pub(super) static ALERTMANAGER: HandlerKind = HandlerKind {
     options: &[
-        option("url", Form::Text),
+        option("url", Form::Text).destination(),
         option("labels", Form::Values),
         option("username", Form::Text),
         option("password", Form::Text),

@@ -11,8 +11,8 @@ use crate::{ConfigSection, Context, Form, HandlerKind, HandlerRequest, Http, Scr
 pub(super) static BIGPANDA: HandlerKind = HandlerKind {
     script: Some(Script::plain("bigPanda", "BigPandaHandler")),
     options: &[
-        text("app-key", "appKey"),
-        option("url", Form::Text),
+        text("app-key", "appKey").destination(),
+        option("url", Form::Text).destination(),
         template("host", "host"),
         text("primary-property", "primaryProperty").rendered(),
         text("secondary-property", "secondaryProperty").rendered(),

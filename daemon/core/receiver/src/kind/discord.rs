@@ -14,7 +14,7 @@ use crate::{
 pub(super) static DISCORD: HandlerKind = HandlerKind {
     script: Some(Script::plain("discord", "DiscordHandler")),
     options: &[
-        text("workspace", "workspace"),
+        text("workspace", "workspace").destination(),
         text("username", "username").rendered(),
         text("avatar-url", "avatarURL").rendered(),
         template("embed-title", "embedTitle"),

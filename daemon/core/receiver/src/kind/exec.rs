@@ -11,7 +11,7 @@ pub(super) static EXEC: HandlerKind = HandlerKind {
         arguments: &["prog", "args"],
         go_type: "ExecHandler",
     }),
-    options: &[option("prog", Form::Text), option("args", Form::Texts)],
+    options: &[option("prog", Form::Text).destination(), option("args", Form::Texts)],
     check: |options| options.need("prog", "exec prog must not be empty"),
     ..HandlerKind::sender("exec", render)
 };

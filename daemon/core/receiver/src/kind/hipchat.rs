@@ -9,7 +9,7 @@ use crate::{ConfigSection, Context, HandlerKind, HandlerRequest, Http, Script, S
 
 pub(super) static HIPCHAT: HandlerKind = HandlerKind {
     script: Some(Script::plain("hipChat", "HipChatHandler")),
-    options: &[text("room", "room"), text("token", "token")],
+    options: &[text("room", "room").destination(), text("token", "token")],
     section: Some(ConfigSection::table("hipchat", "Alerts to HipChat.").with(keys! {
         [ENABLED, GLOBAL, STATE_CHANGES_ONLY]
         /// API endpoint.

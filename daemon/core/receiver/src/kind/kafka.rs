@@ -14,8 +14,8 @@ use crate::{
 pub(super) static KAFKA: HandlerKind = HandlerKind {
     script: Some(Script::plain("kafka", "KafkaHandler")),
     options: &[
-        text("cluster", "cluster"),
-        text("topic", "kafkaTopic"),
+        text("cluster", "cluster").destination(),
+        text("topic", "kafkaTopic").destination(),
         text("template", "template"),
         flag("disablePartitionById", "disablePartitionById"),
         text("partitionAlgorithm", "partitionHashAlgorithm"),

@@ -14,7 +14,7 @@ pub(super) static LOG: HandlerKind = HandlerKind {
         arguments: &["path"],
         go_type: "LogHandler",
     }),
-    options: &[text("path", "filePath"), int("mode", "mode")],
+    options: &[text("path", "filePath").destination(), int("mode", "mode")],
     check,
     ..HandlerKind::sender("log", render)
 };

@@ -18,8 +18,8 @@ pub(super) static MQTT: HandlerKind = HandlerKind {
         go_type: "MQTTHandler",
     }),
     options: &[
-        text("broker-name", "brokerName"),
-        template("topic", "topic"),
+        text("broker-name", "brokerName").destination(),
+        template("topic", "topic").destination(),
         option("qos", Form::Choice(QUALITIES)).called(Signature::field("qos", ArgType::Int)),
         option("retained", Form::Bool).called(Signature::field("retained", ArgType::Bool)),
     ],

@@ -18,7 +18,7 @@ const MAX_KEY: usize = 255;
 
 pub(super) static PAGERDUTY: HandlerKind = HandlerKind {
     script: Some(Script::plain("pagerDuty", "PagerDutyHandler")),
-    options: &[text("service-key", "serviceKey"), FORWARD_ACKNOWLEDGEMENTS],
+    options: &[text("service-key", "serviceKey").destination(), FORWARD_ACKNOWLEDGEMENTS],
     section: Some(ConfigSection {
         keys: keys! {
             [ENABLED, GLOBAL]

@@ -29,7 +29,7 @@ const MAX_KEY: usize = 255;
 pub(super) static PAGERDUTY2: HandlerKind = HandlerKind {
     script: Some(Script::plain("pagerDuty2", "PagerDuty2Handler")),
     options: &[
-        text("routing-key", "routingKey"),
+        text("routing-key", "routingKey").destination(),
         option("routing-key", Form::Text).called(Signature::method("serviceKey", &[S])),
         option("links", LINKS).called(Signature::variadic("link", &[S], S)),
         FORWARD_ACKNOWLEDGEMENTS,

@@ -21,8 +21,8 @@ pub(super) static POST: HandlerKind = HandlerKind {
         go_type: "AlertHTTPPostHandler",
     }),
     options: &[
-        text("url", "uRL"),
-        text("endpoint", "endpoint"),
+        text("url", "uRL").destination(),
+        text("endpoint", "endpoint").destination(),
         option("headers", Form::TextMap).called(Signature::method("header", &[S, S])).rendered(),
         flag("capture-response", "captureResponse"),
         duration("timeout", "timeout"),

@@ -13,8 +13,8 @@ use crate::{
 pub(super) static PUSHOVER: HandlerKind = HandlerKind {
     script: Some(Script::plain("pushover", "PushoverHandler")),
     options: &[
-        text("user-key", "userKey"),
-        text("device", "device").rendered(),
+        text("user-key", "userKey").destination(),
+        text("device", "device").destination().rendered(),
         text("title", "title").rendered(),
         text("url", "uRL").rendered(),
         text("url-title", "uRLTitle").rendered(),

@@ -15,7 +15,7 @@ use crate::{
 pub(super) static SERVICENOW: HandlerKind = HandlerKind {
     script: Some(Script::plain("serviceNow", "ServiceNowHandler")),
     options: &[
-        text("url", "uRL"),
+        text("url", "uRL").destination(),
         text("username", "username"),
         text("password", "password"),
         text("source", "source").rendered(),

@@ -14,11 +14,11 @@ use crate::{
 pub(super) static SLACK: HandlerKind = HandlerKind {
     script: Some(Script::plain("slack", "SlackHandler")),
     options: &[
-        text("workspace", "workspace"),
-        template("channel", "channel"),
+        text("workspace", "workspace").destination(),
+        template("channel", "channel").destination(),
         text("username", "username").rendered(),
         text("icon-emoji", "iconEmoji").rendered(),
-        option("url", Form::Text),
+        option("url", Form::Text).destination(),
         option("token", Form::Text),
     ],
     replaces_section: Some("url"),

@@ -20,10 +20,10 @@ pub(super) static SMTP: HandlerKind = HandlerKind {
         go_type: "EmailHandler",
     }),
     options: &[
-        texts("to", "to").rendered(),
-        templates("to-templates", "toTemplates"),
+        texts("to", "to").destination().rendered(),
+        templates("to-templates", "toTemplates").destination(),
         // The original's name for `to-templates`.
-        option("to-field", Form::Templates),
+        option("to-field", Form::Templates).destination(),
     ],
     section: Some(ConfigSection {
         check: check_server,

@@ -12,7 +12,7 @@ pub(super) static TCP: HandlerKind = HandlerKind {
         arguments: &["address"],
         go_type: "TcpHandler",
     }),
-    options: &[text("address", "address")],
+    options: &[text("address", "address").destination()],
     check,
     ..HandlerKind::sender("tcp", render)
 };

@@ -13,7 +13,7 @@ use crate::{
 
 pub(super) static TEAMS: HandlerKind = HandlerKind {
     script: Some(Script::plain("teams", "TeamsHandler")),
-    options: &[text("channel-url", "channelURL")],
+    options: &[text("channel-url", "channelURL").destination()],
     check: |options| options.check_url("channel-url"),
     section: Some(ConfigSection {
         keys: keys! {

@@ -12,8 +12,8 @@ use crate::{
 pub(super) static TELEGRAM: HandlerKind = HandlerKind {
     script: Some(Script::plain("telegram", "TelegramHandler")),
     options: &[
-        template("chat-id", "chatId"),
-        int("message-thread-id", "messageThreadId"),
+        template("chat-id", "chatId").destination(),
+        int("message-thread-id", "messageThreadId").destination(),
         text("parse-mode", "parseMode"),
         flag("disable-web-page-preview", "disableWebPagePreview"),
         flag("disable-notification", "disableNotification"),

@@ -10,7 +10,7 @@ use crate::{ConfigSection, Context, HandlerKind, HandlerRequest, Http, Rejection
 
 pub(super) static VICTOROPS: HandlerKind = HandlerKind {
     script: Some(Script::plain("victorOps", "VictorOpsHandler")),
-    options: &[text("routing-key", "routingKey")],
+    options: &[text("routing-key", "routingKey").destination()],
     section: Some(ConfigSection {
         keys: keys! {
             [ENABLED, GLOBAL]
