@@ -14,8 +14,10 @@ mod corrections;
 mod deliver;
 mod delivery_order;
 mod ending;
+mod farewells;
 mod forwarding;
 mod group_messages;
+mod handler_changes;
 mod history_records;
 mod journal;
 mod local_tasks;
@@ -27,6 +29,7 @@ mod raise;
 mod refresh;
 mod reports;
 mod retries;
+mod script_changes;
 mod shared_ids;
 mod slow_members;
 pub(crate) mod state_index;
@@ -53,6 +56,7 @@ use crate::view::SharedId;
 use availability::Availability;
 use corrections::Corrections;
 use delivery_order::DeliveryOrder;
+use farewells::Farewells;
 pub(crate) use forwarding::Contact;
 use forwarding::Forwarder;
 use group_messages::GroupMessages;
@@ -60,6 +64,7 @@ use history_records::WaitingEvents;
 use local_tasks::LocalTasks;
 use overtaken::RecentDeliveries;
 use retries::FailingMessages;
+use script_changes::EditedScripts;
 use shared_ids::SharedIds;
 use states::States;
 use unrouted::UnroutedAlerts;
@@ -97,6 +102,7 @@ pub(crate) struct Events {
     handlers: Handlers,
     publisher: Publisher,
     group_messages: GroupMessages,
+    edited_scripts: EditedScripts,
 
     // Which member sends an event, and when.
     order: DeliveryOrder,
@@ -106,6 +112,7 @@ pub(crate) struct Events {
     failing: FailingMessages,
     waiting: WaitingEvents,
     forwarder: Forwarder,
+    farewells: Farewells,
 
     // Mistakes in the definitions, which users see as problems.
     unrouted: UnroutedAlerts,
@@ -129,6 +136,7 @@ impl Events {
             handlers: Handlers::default(),
             publisher: Publisher::default(),
             group_messages: GroupMessages::new(config),
+            edited_scripts: EditedScripts::default(),
             order: DeliveryOrder::new(me, config.deduplicate_inline, now),
             dedup: new_dedup(me, config),
             delivery: new_delivery(config),
@@ -136,6 +144,7 @@ impl Events {
             failing: FailingMessages::default(),
             waiting: WaitingEvents::default(),
             forwarder: Forwarder::default(),
+            farewells: Farewells::default(),
             unrouted: UnroutedAlerts::default(),
             shared_ids: SharedIds::default(),
             effects: VecDeque::new(),

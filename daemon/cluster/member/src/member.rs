@@ -122,7 +122,10 @@ impl Member {
                 self.events.restore_state(&topic, &id, state);
             }
             Input::TaskStarted(task) => self.task_started(task),
-            Input::TaskEdited(edit) => self.events.edit_task(&edit),
+            Input::TaskEdited(edit) => {
+                self.events.note_script_edit(&edit);
+                self.events.edit_task(&edit);
+            }
             Input::EndAlerts(ending) => self.events.end(&ending),
             Input::TaskProgressed(id, progress) => self.events.set_progress(&id, progress),
             Input::TaskCaughtUp(id) => self.events.task_caught_up(id),

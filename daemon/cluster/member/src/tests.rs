@@ -9,6 +9,7 @@ mod emptied;
 mod ending;
 mod forwarding;
 mod future;
+mod handler_changes;
 mod handover;
 mod history_records;
 mod limits;

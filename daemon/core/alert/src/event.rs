@@ -49,12 +49,24 @@ pub struct Event {
     pub is_refresh: bool,
 }
 
-/// Marks a recovery that is due to a change of the alert's task, or to a request. The script may be
-/// gone by then, so the recovery carries its inline handlers, and any member can deliver it.
+/// Marks a recovery that is due to a change of the alert's task or handler, or to a request. The
+/// handlers may be gone by then, so the recovery carries them, and any member can deliver it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Forced {
     /// The id and the JSON of each handler.
     pub inline: Arc<[(Str, Str)]>,
+    /// Set if the alert ends only for the one handler in `inline`. The event then isn't a state of
+    /// its topic, and keeps the alert's level until it's sent.
+    #[serde(default)]
+    pub farewell: Option<Farewell>,
+}
+
+/// Why a receiver is told that it will hear no more of an alert, which may still be firing.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Farewell {
+    HandlerChanged,
+    HandlerDeleted,
+    TopicDeleted,
 }
 
 /// The part of an event that does not depend on the topic.
@@ -241,6 +253,19 @@ impl Event {
         (self.hops < MAX_HOPS).then(next)
     }
 
+    /// The same event at another level.
+    #[must_use]
+    pub fn at(&self, level: Level) -> Self {
+        let mut event = self.clone();
+        Arc::make_mut(&mut event.body).level = level;
+        event
+    }
+
+    /// See [`Forced::farewell`].
+    pub fn farewell(&self) -> Option<Farewell> {
+        self.forced.as_ref()?.farewell
+    }
+
     /// True if the level differs from the previous one: `changed()` in a match.
     pub fn changed(&self) -> bool {
         self.previous != self.body.level
@@ -288,6 +313,14 @@ impl Body {
         let details = Details::from_plain_text(&message);
         let insertions = Insertions::default();
         Self { message: message.into(), insertions, details, why_ended: Some(why.into()), ..self }
+    }
+
+    /// True if its ID is the default one, `{{ .Name }}:{{ .Group }}`, which any other rule about the
+    /// same measurement and group has too.
+    pub fn has_default_id(&self) -> bool {
+        let Data { name, group, .. } = &self.data;
+        let rest = self.id.strip_prefix(&**name).and_then(|rest| rest.strip_prefix(':'));
+        rest == Some(if group.is_empty() { "nil" } else { group })
     }
 
     /// Default details are rendered on each call.

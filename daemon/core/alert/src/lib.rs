@@ -43,8 +43,8 @@ pub use condition_values::ConditionValues;
 pub use data::{AlertData, template_tags, template_value};
 pub use details::{Details, ServerInfo, escape_html};
 pub use event::{
-    Body, Data, Event, EventOrigin, Forced, Inhibit, MAX_EVENT_BYTES, MAX_HOPS, MEMORY_FACTOR,
-    head, text_of,
+    Body, Data, Event, EventOrigin, Farewell, Forced, Inhibit, MAX_EVENT_BYTES, MAX_HOPS,
+    MEMORY_FACTOR, head, text_of,
 };
 pub use glob::{BadPattern, Glob};
 pub use group::{AlertGroup, GroupedAlert, Occasion, Title, mentions};

@@ -78,6 +78,14 @@ impl Report {
         found.ok().map(|index| &self.alerts[index])
     }
 
+    /// The report that follows this one at `now`, or just after it, and lists these alerts.
+    #[must_use]
+    pub fn followed_by(&self, now: Time, alerts: impl Iterator<Item = ReportedAlert>) -> Self {
+        let at = self.at.plus(Duration(1)).max(now);
+        let alerts = alerts.map(|alert| ReportedAlert { at, ..alert }).collect();
+        Self { at, alerts, is_uncertain: false, ..self.clone() }
+    }
+
     pub fn add_sender(&mut self, member: MemberId, at: Time) {
         let mut senders: BTreeMap<_, _> = self.senders.drain(..).collect();
         senders.entry(member).and_modify(|last| *last = at.max(*last)).or_insert(at);

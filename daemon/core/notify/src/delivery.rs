@@ -155,6 +155,8 @@ pub enum End {
     Postponed {
         is_refusal: bool,
     },
+    /// The receiver must not get it after all, for this reason.
+    Skipped(String),
     /// Another member has finished it, or the handler was removed.
     Cancelled,
 }
@@ -291,10 +293,10 @@ impl Delivery {
         self.update(&handler, |queue, shared| queue.end_attempt(token.0, outcome, shared))
     }
 
-    /// Ends an attempt that was not started after all, and cancels its event.
-    pub fn abandon(&mut self, token: Token) {
+    /// Ends an attempt that was not started after all, along with its event.
+    pub fn abandon(&mut self, token: Token, end: End) {
         if let Some(handler) = self.running.remove(&token) {
-            self.update(&handler, |queue, shared| queue.abandon(token.0, shared));
+            self.update(&handler, |queue, shared| queue.abandon(token.0, end, shared));
         }
     }
 
@@ -319,6 +321,11 @@ impl Delivery {
 
     pub fn poll_finished(&mut self) -> Option<Finished> {
         self.shared.finished.pop_front()
+    }
+
+    /// True if an attempt to send the event with this key is running.
+    pub fn is_running(&self, handler: &HandlerName, key: u128) -> bool {
+        self.queues.get(handler).is_some_and(|queue| queue.is_running(key))
     }
 
     /// The number of running attempts.

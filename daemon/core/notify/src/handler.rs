@@ -4,34 +4,18 @@ use std::sync::Arc;
 
 use alert::{Event, HandlerMatch, HandlerName, HandlerSpec, Level};
 use model::Str;
-use receiver::{Action, KindError};
+use receiver::{Action, Destination, KindError};
 
 use crate::matching::Match;
 use crate::policy::{InvalidPolicy, Policy};
 use crate::route::Verdict;
 use crate::{InvalidMatcher, Matchers, Mismatch};
 
-/// The options that tell the receivers of one kind apart.
-const ADDRESSES: &[&str] = &[
-    "address",
-    "channel",
-    "channel-url",
-    "chat-id",
-    "endpoint",
-    "path",
-    "prog",
-    "routing-key",
-    "service-key",
-    "to",
-    "topic",
-    "url",
-    "workspace",
-];
-
 #[derive(Clone, Debug)]
 pub struct Handler {
     spec: Arc<HandlerSpec>,
     action: Action,
+    destination: Destination,
     matching: Option<Match>,
     policy: Option<Arc<Policy>>,
 }
@@ -91,7 +75,8 @@ impl Handler {
                 "remove changed() from the match: the handler already sends only changes",
             );
         }
-        let handler = Self { spec, action, matching, policy };
+        let destination = action.destination();
+        let handler = Self { spec, action, destination, matching, policy };
         handler.check_grouping(&["channel", "chat-id", "to-templates", "to-field", "url"])?;
         Ok(handler)
     }
@@ -165,21 +150,30 @@ impl Handler {
     /// True if the handler would match the alert at a lower level other than OK.
     pub(crate) fn takes_lower_level(&self, event: &Event) -> bool {
         let lower = [Level::Info, Level::Warning].into_iter();
-        lower.filter(|level| *level < event.body.level).any(|level| {
-            let mut event = event.clone();
-            Arc::make_mut(&mut event.body).level = level;
-            self.takes(&event)
-        })
+        lower.filter(|level| *level < event.body.level).any(|level| self.takes(&event.at(level)))
+    }
+
+    /// False only if the handler is certain not to match the event, whatever came before it.
+    pub(crate) fn may_take(&self, event: &Event) -> bool {
+        self.matching.as_ref().is_none_or(|matching| matching.may_take(event))
     }
 
     pub(crate) fn has_match(&self) -> bool {
         self.matching.is_some()
     }
 
-    /// True if both handlers send to the same place, even if their messages look different.
-    pub(crate) fn shares_receiver_with(&self, other: &Self) -> bool {
-        let is_equal = |name: &&str| self.spec.options.get(*name) == other.spec.options.get(*name);
-        self.spec.kind == other.spec.kind && ADDRESSES.iter().all(is_equal)
+    pub fn destination(&self) -> Destination {
+        self.destination
+    }
+
+    /// True if its receiver keeps an incident open until it's told of its end.
+    pub fn keeps_incidents(&self) -> bool {
+        receiver::keeps_incidents(self.action.kind.name)
+    }
+
+    /// True if its messages are about groups instead of single alerts.
+    pub fn has_groups(&self) -> bool {
+        self.policy().is_some_and(|policy| policy.group_by.is_some())
     }
 
     /// Advice for a `match` that is valid, but probably does not do what its author wants.
@@ -204,7 +198,7 @@ impl Handler {
                 && (lambda.contains('"') || Level::ALL.into_iter().any(is_sent))
         };
         match self.action.kind.name {
-            _ if !drops_ends || self.policy.is_some() => None,
+            _ if !drops_ends || self.policy.is_some() || self.keeps_incidents() => None,
             "aggregate" => None,
             "publish" => Some(
                 "its match seems to drop recoveries, so alerts keep firing forever in the topics \
@@ -303,6 +297,7 @@ mod tests {
         for (kind, fields, expect) in [
             (pager, r#""match": ["team=db"]"#, "forward-acknowledgements needs notify"),
             (pager, r#""notify": {}"#, "fine"),
+            (r#""kind": "pagerduty2""#, r#""match": ["level=CRITICAL"]"#, "fine"),
             (slack, r#""notify": {"group-by": ["dc"]}"#, "channel depends on the tag \"team\""),
             (slack, r#""notify": {"group-by": ["dc", "team"]}"#, "fine"),
             (slack, r#""match": "changed()", "notify": {}"#, "remove changed()"),

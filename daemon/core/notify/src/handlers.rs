@@ -34,6 +34,11 @@ impl Handlers {
             .find_map(|all| all.get(&name.topic)?.get(&name.handler))
     }
 
+    /// Finds an active handler.
+    pub fn active(&self, name: &HandlerName) -> Option<&Arc<Handler>> {
+        self.active.get(&name.topic)?.get(&name.handler)
+    }
+
     /// The handler that delivers an event. A forced recovery may bring its own.
     pub fn for_event(&self, name: &HandlerName, event: &Event) -> Option<Arc<Handler>> {
         let carried = carried_by(event).into_iter().find(|(id, _)| *id == name.handler);
@@ -45,8 +50,8 @@ impl Handlers {
         self.inline.insert(name);
     }
 
-    pub(crate) fn is_inline(&self, topic: &Str, id: &Str) -> bool {
-        self.inline.contains(&HandlerName { topic: topic.clone(), handler: id.clone() })
+    pub fn is_inline(&self, name: &HandlerName) -> bool {
+        self.inline.contains(name)
     }
 
     /// All active handlers.

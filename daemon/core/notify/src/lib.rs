@@ -18,6 +18,8 @@
 //! 4. [`Delivery`] decides when it is attempted, retried or postponed ([`End`]).
 //! 5. [`AlertRecord`] is what the history says about all of this ([`DeliveryState`]).
 //!
+//! When a handler is edited or deleted, [`HandlerChange`] decides what its receivers are told.
+//!
 //! `member::events` runs the stages in a member, and `replay::Receivers` runs them in a rule test.
 #![deny(clippy::disallowed_methods, clippy::disallowed_types)]
 
@@ -43,6 +45,10 @@ mod calendar;
 mod reporter;
 mod silence;
 
+// Which alerts a receiver has, and what it's told when they leave it.
+mod change;
+mod incidents;
+
 // Stage 4
 mod delivery;
 
@@ -51,6 +57,7 @@ mod history;
 
 pub use acknowledgement::{Acknowledgement, Acknowledgements};
 pub use calendar::{Calendar, InvalidPeriod};
+pub use change::HandlerChange;
 pub use delivery::{
     Attempt, Delivery, DeliveryCounters, DeliveryLimits, End, Finished, Outcome, Persistence,
     Retry, Token,
@@ -60,9 +67,10 @@ pub use handlers::Handlers;
 pub use history::activity::{Activity, ActivityQuery, EditVerb, RuleEdit};
 pub use history::incident::{Incident, IncidentQuery, IncidentScope};
 pub use history::{AlertRecord, AlertUpdate, DeliveryRecord, DeliveryState, History, HistoryQuery};
+pub use incidents::kept_open_by;
 pub use policy::{InvalidPolicy, Policy};
 pub use publish::{CollectedEvent, Publisher, Unpublished};
-pub use receiver::keeps_incidents;
+pub use receiver::{Destination, keeps_incidents};
 pub use reporter::{
     DueAcknowledgement, Facts, Message, Reporter, ReporterOutput, SavedAlert, WaitReason,
 };

@@ -69,6 +69,19 @@ impl Match {
         }
     }
 
+    /// False only if [`Self::matches`] is certain to reject the event, whatever came before it.
+    pub(crate) fn may_take(&self, event: &Event) -> bool {
+        match self {
+            Self::Matchers(_) => self.matches(event) != Ok(false),
+            Self::Lambda(lambda) => {
+                let rejects = |changed| {
+                    lambda.test(&mut FunctionState::default(), event, changed) == Ok(false)
+                };
+                lambda.code.is_stateful() || !(rejects(true) && rejects(false))
+            }
+        }
+    }
+
     /// The first condition that fails, for an event that [`Self::takes`] rejects.
     pub(crate) fn mismatch(&self, event: &Event) -> Option<Mismatch> {
         match self {

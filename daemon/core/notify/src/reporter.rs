@@ -6,7 +6,7 @@
 //! acknowledged in the pager.
 
 mod candidate;
-mod deleted;
+mod changes;
 mod forwarding;
 mod group;
 mod message;
@@ -28,7 +28,6 @@ pub use forwarding::DueAcknowledgement;
 pub use message::Message;
 
 use self::candidate::{Candidate, Situation, left_to_other};
-use self::deleted::Deleted;
 use self::forwarding::Forwarding;
 use self::group::Group;
 use crate::{Acknowledgements, Handler, Handlers, Policy, Silences};
@@ -53,7 +52,6 @@ pub struct Reporter {
     /// The handlers with `notify`, by topic and id.
     handlers: BTreeMap<Str, BTreeMap<Str, Tracked>>,
     groups: BTreeMap<GroupKey, Group>,
-    deleted: BTreeMap<HandlerName, Deleted>,
     /// The groups to check when inhibitions change: they have an alert that is inhibited, or that
     /// has a category and is not reported yet.
     inhibitable: BTreeSet<GroupKey>,
@@ -109,7 +107,6 @@ impl Reporter {
             zone,
             handlers: BTreeMap::new(),
             groups: BTreeMap::new(),
-            deleted: BTreeMap::new(),
             inhibitable: BTreeSet::new(),
             timers: BTreeSet::new(),
             forwarding: Forwarding::default(),
@@ -122,7 +119,6 @@ impl Reporter {
     /// Follows a change of a topic's handlers. If this returns true, observe all firing alerts
     /// in the topic again.
     pub fn set_handlers(&mut self, now: Time, handlers: &Handlers, topic: &Str) -> bool {
-        self.deleted.retain(|name, _| handlers.get(name).is_none());
         if handlers.iter().any(|handler| handler.action().targets().contains(&&**topic)) {
             // The fallback of another topic may rely on these handlers.
             self.reconsider(now);
@@ -137,7 +133,6 @@ impl Reporter {
         if new.is_empty() && old.is_empty() {
             return false;
         }
-        // The reports of a deleted handler stay, because they say what it has to resolve.
         for (key, group) in
             self.groups.iter_mut().filter(|(_, group)| group.handler.topic == *topic)
         {
@@ -338,10 +333,7 @@ impl Reporter {
     /// The message of a group as it is now. Returns `None` if there is nothing to say any more.
     pub fn compose(&self, facts: &Facts<'_>, key: GroupKey) -> Option<Message> {
         let group = self.groups.get(&key)?;
-        match self.policy(&group.handler) {
-            Some(policy) => message::compose(facts, policy, group, &self.zone),
-            None => self.compose_last(facts, group),
-        }
+        message::compose(facts, self.policy(&group.handler)?, group, &self.zone)
     }
 
     /// Why a handler has not reported the current level of an alert. Returns `None` if it has, or
@@ -545,7 +537,6 @@ impl Reporter {
     /// Finds out whether a message is due for a group, and when to look again.
     fn check(&mut self, facts: &Facts<'_>, key: GroupKey) {
         self.keep_worsened(facts, key);
-        let last_message = self.check_deleted(facts.now, key);
         let group = self.groups.get_mut(&key).expect("a timer belongs to a group");
         group.timer = None;
         let is_inhibitable = |(id, Candidate { event, .. }): (&Str, &Candidate)| {
@@ -564,18 +555,17 @@ impl Reporter {
         let policy = tracked.and_then(|tracked| tracked.handler.policy());
         let is_finished =
             group.candidates.is_empty() && (group.level == Level::Ok || policy.is_none());
-        let is_resolving = group.is_due && self.deleted.contains_key(&group.handler);
         let next = match policy {
             _ if is_finished => {
                 let expiry = group.report.as_ref().map(group::expiry);
-                last_message.or(expiry.filter(|at| *at > facts.now))
+                expiry.map(|at| at.max(group.kept_until)).filter(|at| *at > facts.now)
             }
             Some(policy) => group.check(facts, policy, key, &mut self.outputs),
             None => None,
         };
         match next {
             Some(at) => group.wake_by(at, key, &mut self.timers),
-            None if is_finished && !is_resolving => {
+            None if is_finished => {
                 self.digest ^= group.report.as_ref().map_or(0, Report::hash);
                 self.groups.remove(&key);
             }

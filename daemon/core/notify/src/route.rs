@@ -32,7 +32,8 @@ pub struct Route {
 pub fn route(handlers: &Handlers, event: &Event) -> Vec<Route> {
     // A forced recovery carries its inline handlers. Those that are loaded may belong to another
     // node.
-    let is_replaced = |id: &Str| event.forced.is_some() && handlers.is_inline(&event.topic, id);
+    let name = |id: &Str| HandlerName { topic: event.topic.clone(), handler: id.clone() };
+    let is_replaced = |id: &Str| event.forced.is_some() && handlers.is_inline(&name(id));
     let loaded = handlers.external(&event.topic).filter(|(id, _)| !is_replaced(id));
     let loaded = loaded.map(|(id, handler)| (id.clone(), Arc::clone(handler)));
     let judge = |(id, handler): (Str, Arc<Handler>)| {

@@ -194,6 +194,7 @@ impl Receivers {
 
     fn collect(&mut self, now: Time, event: Event, sent: &mut Vec<Notification>) {
         let inhibitions_before = self.topics.inhibitions().version();
+        let before = self.topics.last_event(&event.topic, &event.body.id, Position::FIRST);
         let event = self.topics.collect(event).event;
         if self.topics.inhibitions().version() != inhibitions_before {
             self.reporter.inhibitions_changed(now);
@@ -207,7 +208,12 @@ impl Receivers {
             sent.push(Notification { at: now, event: Arc::clone(&event), receiver });
         }
         for Route { handler, verdict, .. } in notify::route(&self.handlers, &event) {
+            let ends = before.as_ref().is_some_and(|before| handler.ends_incident(before, &event));
             match verdict {
+                _ if ends => {
+                    let end = handler.outgoing(&event);
+                    self.held.pass(now, &self.silences, handler, &end, sent);
+                }
                 Verdict::Matched if handler.policy().is_some() => {}
                 Verdict::Matched => self.held.pass(now, &self.silences, handler, &event, sent),
                 Verdict::Filtered => {

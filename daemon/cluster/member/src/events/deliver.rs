@@ -3,11 +3,12 @@
 
 use std::sync::Arc;
 
-use alert::{Event, HandlerName, HandlerSpec, Position};
+use alert::{Event, HandlerName, HandlerSpec, Level, Position};
 use dedup::{Message, QueueId, Resumption, Unavailable};
 use model::MemberId;
 use notify::{Attempt, End, Finished, Handler, Outcome, Persistence, Token};
 
+use super::group_messages::Context;
 use super::{Effect, Events};
 use crate::output::Output;
 use crate::persist::Record;
@@ -27,11 +28,12 @@ impl Events {
                 if self.order.provisional.contains(&offer.event) => {}
             dedup::Output::Send(to, message) => self.effects.push_back(Effect::Send(to, message)),
             dedup::Output::Start { queue, handler, event, since, may_retry } => {
-                let Some(sender) = self.sender_of(&handler, &event) else {
+                let Some(sender) = self.handlers.for_event(&handler, &event) else {
                     self.dedup.ended(now, queue, true, &self.order);
                     return;
                 };
                 let persistence = match may_retry {
+                    _ if event.farewell().is_some() => self.start_farewell(&handler, &sender),
                     _ if sender.events_expire() => Persistence::Expiring,
                     true => Persistence::Retried,
                     false => Persistence::OneAttempt,
@@ -53,7 +55,8 @@ impl Events {
 
     /// Handles the result of an [`Output::Attempt`].
     pub(crate) fn attempt_ended(&mut self, token: Token, outcome: Outcome) {
-        if let Some(retry) = self.delivery.handle_outcome(self.now.elapsed, token, outcome) {
+        let retry = self.delivery.handle_outcome(self.now.elapsed, token, outcome);
+        if let Some(retry) = retry.filter(|retry| retry.event.farewell().is_none()) {
             self.record_retry(retry);
         }
     }
@@ -66,6 +69,10 @@ impl Events {
     pub(super) fn delivery_finished(&mut self, finished: &Finished) {
         let Finished { event, handler, key, end, .. } = finished;
         let queue = QueueId(*key);
+        if event.farewell().is_some() {
+            self.farewell_finished(finished);
+            return;
+        }
         if *end == End::Delivered {
             self.resume(handler, Resumption::Delivered(queue));
         }
@@ -105,7 +112,7 @@ impl Events {
                 self.dedup.park(now, queue, why, &self.order);
             }
             End::Cancelled => self.dedup.ended(now, queue, false, &self.order),
-            End::Delivered | End::Refused(_) | End::GivenUp(_) => {
+            End::Delivered | End::Refused(_) | End::GivenUp(_) | End::Skipped(_) => {
                 self.dedup.ended(now, queue, true, &self.order);
             }
         }
@@ -113,24 +120,44 @@ impl Events {
 
     /// Returns false if the attempt is no longer needed.
     pub(super) fn attempt(&mut self, mut attempt: Attempt) -> bool {
-        if attempt.event.group.is_some() {
-            let Some(message) = self.compose(QueueId(attempt.key)) else {
-                self.delivery.abandon(attempt.token);
-                return false;
-            };
-            attempt.event = message;
+        let Some(handler) = self.handlers.for_event(&attempt.handler, &attempt.event) else {
+            self.delivery.remove_handler(&attempt.handler);
+            return true;
+        };
+        match self.outgoing(&attempt, &handler) {
+            Ok(event) => {
+                attempt.event = event;
+                self.output(Output::Attempt { attempt, handler });
+                true
+            }
+            Err(end) => {
+                self.delivery.abandon(attempt.token, end);
+                false
+            }
         }
-        match self.sender_of(&attempt.handler, &attempt.event) {
-            Some(handler) => self.output(Output::Attempt { attempt, handler }),
-            None => self.delivery.remove_handler(&attempt.handler),
-        }
-        true
     }
 
-    pub(super) fn sender_of(&self, name: &HandlerName, event: &Event) -> Option<Arc<Handler>> {
-        self.handlers
-            .for_event(name, event)
-            .or_else(|| self.group_messages.reporter().deleted_handler(name).cloned())
+    /// What the receiver gets now, or else how the delivery ends without a request.
+    fn outgoing(&mut self, attempt: &Attempt, handler: &Handler) -> Result<Arc<Event>, End> {
+        let queued = &attempt.event;
+        let event = if let Some(farewell) = queued.farewell() {
+            self.compose_farewell(attempt, handler, farewell)?
+        } else if queued.group.is_some() {
+            self.compose(QueueId(attempt.key)).ok_or(End::Cancelled)?
+        } else {
+            handler.outgoing(queued)
+        };
+        if event.body.level != Level::Ok {
+            return Ok(event);
+        }
+
+        let has_left = queued.farewell().is_some()
+            || (queued.group.is_none() && queued.body.level != Level::Ok);
+        let context = Context::new(self.now, &self.handlers, &self.states, &self.order);
+        match self.group_messages.kept_open_by(context, handler, &event, has_left) {
+            Some(other) => Err(End::Skipped(format!("the handler {other} still has the incident"))),
+            None => Ok(event),
+        }
     }
 
     /// Merges a position from a sync with `peer`.
@@ -140,18 +167,18 @@ impl Events {
     }
 
     /// Adds or replaces a handler. If it does not compile, the old one is still removed.
-    pub(crate) fn put_handler(
+    pub(super) fn put_handler(
         &mut self,
         name: &HandlerName,
         spec: HandlerSpec,
-    ) -> Result<(), String> {
+    ) -> Result<Arc<Handler>, String> {
         let handler = self.handlers.put(name, spec).map_err(|why| why.to_string())?;
         self.delivery.set_parallel(name, handler.parallel());
         self.delivery.forget_error(name);
         self.resume(name, Resumption::Edited);
         self.states.show_topic(&name.topic);
         self.handlers_changed(&name.topic);
-        Ok(())
+        Ok(handler)
     }
 
     /// Removes a handler along with its pending events.

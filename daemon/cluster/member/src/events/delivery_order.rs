@@ -10,6 +10,7 @@ use notify::{Release, ReleaseReason, Silences};
 use rpc::{AnnouncedTask, TaskProgress};
 
 use super::catch_up_wait::CatchUpWait;
+use super::farewells;
 use super::provisional::Provisional;
 use super::slow_members::SlowMembers;
 use crate::input::Now;
@@ -256,15 +257,18 @@ impl DeliveryOrder {
         self.for_topic(topic).into_iter().find(|id| self.members[id])
     }
 
+    /// True if this member takes part in its cluster.
+    pub(crate) fn is_ready(&self) -> bool {
+        self.members.get(&self.me) == Some(&true)
+    }
+
     /// True if this member's states and reports are fit to decide that a message of a group is due.
     pub(super) fn may_report(&self) -> bool {
-        self.members.get(&self.me) == Some(&true)
-            && !self.is_held()
-            && !self.provisional.awaits_verdict()
+        self.is_ready() && !self.is_held() && !self.provisional.awaits_verdict()
     }
 
     /// Like [`Self::may_report`], but also false if this member may hear of alerts or reports late.
-    pub(super) fn is_up_to_date(&self) -> bool {
+    pub(crate) fn is_up_to_date(&self) -> bool {
         self.may_report()
             && !self.provisional.is_cut_off()
             && (self.is_alone() || !self.slow.is_slow(self.me, self.now.elapsed))
@@ -291,7 +295,7 @@ impl DeliveryOrder {
     /// The end of the silence that holds or has held a waiting event back. For the message of a
     /// group, the reporter has dealt with silences.
     fn silence_end(&self, Waiting { event, since }: &Waiting) -> Option<Duration> {
-        if event.group.is_some() {
+        if event.group.is_some() || event.farewell().is_some() {
             return None;
         }
         let waited = self.now.elapsed.saturating_sub(*since);
@@ -401,7 +405,8 @@ impl Cluster for DeliveryOrder {
 
     fn next<'a>(&self, waiting: impl Iterator<Item = &'a Waiting>) -> Option<Next> {
         let mut waiting = waiting.peekable();
-        let deferred_until = self.deferred_until(waiting.peek()?);
+        let oldest = waiting.peek()?;
+        let deferred_until = self.deferred_until(oldest).max(farewells::not_before(oldest));
         let events = waiting.map(|waiting| (&waiting.event, self.silence_end(waiting)));
         let Release { event, reason, superseded } = notify::release(self.now.elapsed, events)?;
         let (due, is_skipped) = match reason {

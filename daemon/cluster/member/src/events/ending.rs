@@ -41,7 +41,9 @@ impl Events {
         let encode = |spec: &HandlerSpec| (spec.id.as_str().into(), spec.to_json().into());
         let forced: BTreeMap<&Str, Forced> = inline
             .iter()
-            .map(|(topic, specs)| (topic, Forced { inline: specs.iter().map(encode).collect() }))
+            .map(|(topic, specs)| {
+                (topic, Forced { inline: specs.iter().map(encode).collect(), farewell: None })
+            })
             .collect();
         for alert in alerts {
             let forced = Some(forced.get(&alert.topic).cloned().unwrap_or_default());

@@ -8,12 +8,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
-use alert::{Event, GroupKey, HandlerName, Report, Topics};
+use alert::{Event, Farewell, GroupKey, HandlerName, Report, Topics};
 use dedup::QueueId;
 use model::{Duration, MemberId, Str, Time};
 use notify::{
-    Acknowledgement, Acknowledgements, End, Facts, Finished, Handlers, Message, Reporter,
-    ReporterOutput, SavedAlert, WaitReason,
+    Acknowledgement, Acknowledgements, End, Facts, Finished, Handler, Handlers, Message, Policy,
+    Reporter, ReporterOutput, SavedAlert, WaitReason,
 };
 
 use super::delivery_order::DeliveryOrder;
@@ -193,14 +193,42 @@ impl GroupMessages {
         self.reporter.set_handlers(now, handlers, topic)
     }
 
-    /// Lets a handler that is being deleted resolve the alerts that it has reported.
-    pub(super) fn resolve_all(&mut self, now: Time, handler: &HandlerName) {
-        self.reporter.resolve_all(now, handler);
+    /// See [`Reporter::await_farewell`]. The farewell takes the place of a message that is queued.
+    pub(super) fn await_farewell(&mut self, now: Time, queue: QueueId, key: GroupKey) {
+        self.await_report(now, queue);
+        self.reporter.await_farewell(now, key);
     }
 
-    /// See [`Reporter::expire_deleted`].
-    pub(super) fn expire_deleted(&mut self, now: Time) -> Vec<HandlerName> {
-        self.reporter.expire_deleted(now)
+    /// Lets the next message of a group follow its farewell at once.
+    pub(super) fn farewell_ended(&mut self, now: Time, key: GroupKey) {
+        self.reporter.postpone(key, now);
+    }
+
+    /// See [`Reporter::compose_farewell`].
+    pub(super) fn compose_farewell(
+        &self,
+        context: Context<'_>,
+        key: GroupKey,
+        policy: &Policy,
+        farewell: Farewell,
+    ) -> Option<Event> {
+        context.with_facts(&self.acknowledgements, |facts| {
+            self.reporter.compose_farewell(facts, key, policy, farewell)
+        })
+    }
+
+    /// See [`notify::kept_open_by`].
+    pub(super) fn kept_open_by(
+        &self,
+        context: Context<'_>,
+        sender: &Handler,
+        end: &Event,
+        has_left: bool,
+    ) -> Option<HandlerName> {
+        context.with_facts(&self.acknowledgements, |facts| {
+            let other = notify::kept_open_by(facts, &self.reporter, sender, end, has_left)?;
+            Some(other.name())
+        })
     }
 
     /// Notes that a handler could not deliver an alert, so that a fallback can take it.
@@ -295,7 +323,7 @@ impl GroupMessages {
                 // The next message may have other content, or someone may repair the template.
                 self.postpone(queue, now.plus(REFUSAL_BACK_OFF));
             }
-            End::Delivered | End::Refused(_) => {
+            End::Delivered | End::Refused(_) | End::Skipped(_) => {
                 let key =
                     GroupKey::new(&handler.topic, &handler.handler, &ended.message.event.body.id);
                 let after_last = self.reporter.report(key).map(|last| last.at.plus(Duration(1)));

@@ -142,9 +142,10 @@ impl Events {
             End::Delivered => (DeliveryState::Sent, String::new()),
             End::Refused(why) => (DeliveryState::Refused, why.clone()),
             End::GivenUp(why) => (DeliveryState::GivenUp, why.clone()),
+            End::Skipped(why) => (DeliveryState::Unchanged, why.clone()),
             End::Postponed { .. } => return None,
             End::Cancelled if finished.attempts == 0 => return None,
-            End::Cancelled if self.sender_of(&finished.handler, event).is_none() => {
+            End::Cancelled if self.handlers.for_event(&finished.handler, event).is_none() => {
                 (DeliveryState::GivenUp, "its handler was deleted".to_owned())
             }
             End::Cancelled => {
@@ -174,8 +175,8 @@ impl Events {
     /// Records the pending events that another member reports as done.
     pub(super) fn record_done(&mut self, by: MemberId, queue: QueueId, to: Position) {
         let done = self.dedup.waiting_in(queue).take_while(|p| p.event.body.position <= to);
-        for PendingEvent { event, handler, .. } in
-            done.filter(|pending| pending.event.group.is_none())
+        let is_listed = |event: &Event| event.group.is_none() && event.farewell().is_none();
+        for PendingEvent { event, handler, .. } in done.filter(|pending| is_listed(&pending.event))
         {
             let record = self.new_record(&event, handler, DeliveryState::Done);
             let record = DeliveryRecord { member: by.to_string().into(), ..record };

@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use alert::{Event, Level};
+use alert::{Event, GroupKey, Level};
 use dedup::QueueId;
 use model::Str;
 use model::wire::encode;
@@ -105,7 +105,12 @@ impl Events {
         let event = self.refresh_restored(event);
         if self.dedup.add(self.now.elapsed, &event, handler, None, &self.order) {
             // The member may have stopped in the middle of an attempt.
-            self.dedup.note_uncertain(QueueId::new(&event, handler));
+            let queue = QueueId::new(&event, handler);
+            self.dedup.note_uncertain(queue);
+            if event.farewell().is_some() {
+                let key = GroupKey::new(&event.topic, handler, &event.body.id);
+                self.group_messages.await_farewell(self.now.wall, queue, key);
+            }
         }
     }
 

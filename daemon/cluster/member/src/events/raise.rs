@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use alert::{Body, Event, HandlerName, Position, Reading};
+use alert::{Body, Event, HandlerName, Level, Position, Reading};
 use dedup::{Message, Offer, Offerer, QueueId, Resumption};
 use model::{MemberId, Str};
 use notify::{DeliveryRecord, DeliveryState, Route, Unpublished, Verdict};
@@ -34,13 +34,25 @@ impl Events {
         self.order.provisional.note_raised(&event, &self.states);
         self.shared_ids.observe(&event, &self.states.topics(), &self.handlers);
         self.corrections.drop_if_contradicted(&event);
+        let before = self.state_before(&event);
         let event = self.collect(event);
-        let handlers = if event.body.quiet { Vec::new() } else { self.match_handlers(&event) };
+        let handlers = if event.body.quiet {
+            Vec::new()
+        } else {
+            self.match_handlers(before.as_deref(), &event)
+        };
         self.enqueue(&event, handlers, None);
         self.push_state(&event.topic, &event.body);
         if !event.body.quiet {
             self.publish(&event);
         }
+    }
+
+    /// The state that an event replaces, if a handler needs it to find the end of an incident.
+    fn state_before(&self, event: &Event) -> Option<Arc<Event>> {
+        self.handlers.external(&event.topic).find(|(_, handler)| handler.overrides_match())?;
+        let state = self.states.last_event(&event.topic, &event.body.id)?;
+        (state.body.position < event.body.position).then_some(state)
     }
 
     /// Sends the state of an alert to the members that do not run its task. The others compute it
@@ -65,7 +77,7 @@ impl Events {
         let now = self.now.elapsed;
         handlers.retain(|handler| self.dedup.add(now, event, handler, from, &self.order));
         let event = Arc::clone(event);
-        let is_state = self.states.is_persistent();
+        let is_state = self.states.is_persistent() && event.farewell().is_none();
         let count = handlers.len();
         if count > 0 || (is_state && from.is_none()) {
             self.effects.push_back(Effect::Write(Record::Event { event, handlers, is_state }));
@@ -127,7 +139,8 @@ impl Events {
             // The handler was deleted, or belongs to a script that does not run here.
             return;
         }
-        let is_new = self.states.position(&event.topic, &event.body.id) < event.body.position;
+        let is_new = event.farewell().is_none()
+            && self.states.position(&event.topic, &event.body.id) < event.body.position;
         let event = if is_new { self.collect(Event::clone(&event)) } else { event };
         let added = self.enqueue(&event, vec![name.handler], Some(from));
         self.counters.offered += added as u64;
@@ -138,7 +151,7 @@ impl Events {
 
     /// Stores an event as the state of its id, unless a later state, or another one of the same
     /// time, is already there.
-    fn collect(&mut self, mut event: Event) -> Arc<Event> {
+    pub(super) fn collect(&mut self, mut event: Event) -> Arc<Event> {
         if self.states.supersedes(&event) {
             let known = self.states.topics().level_of(&event.topic, &event.body.id);
             event.previous = known.map(|(level, _)| level).unwrap_or_default();
@@ -172,11 +185,19 @@ impl Events {
     }
 
     /// Returns the ids of the handlers that match an event, and records the event in the history.
-    fn match_handlers(&mut self, event: &Event) -> Vec<Str> {
+    fn match_handlers(&mut self, before: Option<&Event>, event: &Event) -> Vec<Str> {
         let mut matching = Vec::new();
         let mut records = Vec::new();
         for Route { id, handler, verdict } in notify::route(&self.handlers, event) {
-            records.push(match verdict {
+            // A silence or a failure may hold back an earlier end, which the recovery then replaces.
+            let is_owed = || {
+                event.body.level == Level::Ok
+                    && handler.overrides_match()
+                    && self.dedup.waiting_in(QueueId::new(event, &id)).next().is_some()
+            };
+            let ends = verdict == Verdict::Filtered
+                && before.is_some_and(|before| handler.ends_incident(before, event) || is_owed());
+            records.push(match if ends { Verdict::Matched } else { verdict } {
                 Verdict::Matched | Verdict::Filtered if handler.policy().is_some() => {
                     self.reported_record(event, id)
                 }

@@ -117,6 +117,12 @@ impl Events {
             ReporterOutput::Due { key, handler, group } => {
                 let mut event = placeholder(&handler.topic, &group, self.now.wall);
                 let queue = QueueId::new(&event, &handler.handler);
+                if self.dedup.waiting_in(queue).any(|pending| pending.event.farewell().is_some()) {
+                    // The farewell's report decides what the message has to say.
+                    self.group_messages.note_queued(queue, key);
+                    self.group_messages.await_report(self.now.wall, queue);
+                    return;
+                }
                 // All members count the messages of a group alike.
                 Arc::make_mut(&mut event.body).position = self.dedup.done(queue).next(Time(0));
                 self.dedup.add(
@@ -167,7 +173,7 @@ impl Events {
 
     /// Call this before de-duplication learns that the delivery of a placeholder has ended.
     pub(super) fn message_finished(&mut self, finished: &Finished) {
-        let handler = self.sender_of(&finished.handler, &finished.event);
+        let handler = self.handlers.for_event(&finished.handler, &finished.event);
         let is_final = handler.is_some_and(|handler| handler.is_rejection_final());
         let Some(ended) = self.group_messages.finish(self.now.wall, self.me, finished, is_final)
         else {
@@ -242,22 +248,10 @@ impl Events {
             .map(|id| row_key(&event.topic, &id));
         self.effects.extend(keys.map(|key| Effect::PushState(to, key)));
     }
-
-    /// Call this before a handler that a user has deleted is removed.
-    pub(crate) fn resolve_reported_alerts(&mut self, handler: &HandlerName) {
-        self.group_messages.resolve_all(self.now.wall, handler);
-    }
-
-    /// Gives up the last messages of handlers that were deleted a while ago.
-    pub(crate) fn drop_deleted_handlers(&mut self) {
-        for name in self.group_messages.expire_deleted(self.now.wall) {
-            self.remove_handler(&name);
-        }
-    }
 }
 
 /// Stands for the next message of a group in its queue.
-fn placeholder(topic: &Str, group: &str, now: Time) -> Event {
+pub(super) fn placeholder(topic: &Str, group: &str, now: Time) -> Event {
     let body = Body {
         source: Source::Other("notify".into()),
         ..Body::from_rows(group, "", now, Vec::new())

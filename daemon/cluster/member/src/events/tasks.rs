@@ -36,6 +36,7 @@ impl Events {
         self.availability.remove_failure(&id);
         self.order.put_local_task(&id, version, progress);
         self.tasks.start(id.clone(), topics);
+        self.follow_script_edit(&id);
         self.drop_retired();
         self.tasks_changed([id]);
     }

@@ -119,16 +119,14 @@ impl Member {
         let result = match key {
             RegisterKey::Handler { topic, id } => {
                 let name = HandlerName { topic: topic.clone(), handler: id.clone() };
-                // Only a tombstone means that the handler was deleted. A member that leaves its
-                // cluster drops its handlers, too, but must not resolve their alerts.
-                if value.is_none() && self.registers.state(key).is_some() {
-                    self.events.resolve_reported_alerts(&name);
-                }
-                self.apply_handler(&name, value)
+                self.apply_handler(&name, value, self.follows_edit(key))
             }
             RegisterKey::Silence { id } => self.apply_silence(id, value),
             RegisterKey::Acknowledgement { alert } => self.apply_acknowledgement(alert, value),
             RegisterKey::Deletion { topic } => {
+                if self.follows_edit(key) {
+                    self.events.end_incidents_of(topic);
+                }
                 self.events.drop_topic(topic);
                 return;
             }
@@ -153,14 +151,30 @@ impl Member {
         }
     }
 
+    /// True if this member tells receivers of the edit of a register. A member that learns of it
+    /// late has outdated alerts, and leaves that to the others. One that leaves its cluster drops
+    /// its registers without any edit.
+    fn follows_edit(&self, key: &RegisterKey) -> bool {
+        let order = self.events.order();
+        self.registers.state(key).is_some_and(|state| {
+            if state.stamp.member == self.id { order.is_ready() } else { order.is_up_to_date() }
+        })
+    }
+
     /// Removes the handler if it was deleted or does not compile.
-    fn apply_handler(&mut self, name: &HandlerName, json: Option<Str>) -> Result<(), String> {
-        let put = json
-            .map(|json| self.events.put_handler(name, HandlerSpec::from_json(json.as_bytes())?));
-        if put != Some(Ok(())) {
-            self.events.remove_handler(name);
-        }
-        put.unwrap_or(Ok(()))
+    fn apply_handler(
+        &mut self,
+        name: &HandlerName,
+        json: Option<Str>,
+        follows: bool,
+    ) -> Result<(), String> {
+        let Some(json) = json else {
+            self.events.delete_handler(name, follows);
+            return Ok(());
+        };
+        let spec = HandlerSpec::from_json(json.as_bytes());
+        let put = spec.and_then(|spec| self.events.edit_handler(name, spec, follows));
+        put.inspect_err(|_| self.events.remove_handler(name))
     }
 
     /// Removes the silence if it was deleted or cannot be read. Ignoring a field of a later release

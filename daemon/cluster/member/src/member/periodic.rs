@@ -37,7 +37,7 @@ impl Member {
             self.periodic.ping = now + PING_INTERVAL;
             self.ping_silent();
             self.events.drop_retired();
-            self.events.drop_deleted_handlers();
+            self.events.forget_farewells();
             self.events.compare_levels();
             self.events.resend_overtaken(..);
             self.collect_acknowledgements();

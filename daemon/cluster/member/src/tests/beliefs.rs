@@ -1,5 +1,5 @@
-//! Random runs with failing receivers and members. Once things have settled, each receiver believes
-//! exactly the alerts that are firing, and it was never told of a recovery that wasn't true.
+//! Random runs in which receivers and members fail, and handlers move. Once things have settled, each
+//! receiver believes exactly the alerts that are firing, and it was never told of a false recovery.
 //!
 //! `plan.rs` invents a run, this file plays it, and `receiver.rs` is the model of a receiver. To
 //! add a kind of fault, add a [`Step`], let the plan generate it, and play it in [`Run::take`].
@@ -48,9 +48,9 @@ struct Run {
     downtimes: Vec<Range<Duration>>,
 }
 
-fn spec(topic: &str, id: &str) -> HandlerSpec {
-    let mut spec =
-        json!({"id": id, "topic": topic, "kind": "post", "options": {"url": "http://r"}});
+fn spec(topic: &str, id: &str, moves: usize) -> HandlerSpec {
+    let options = json!({"url": format!("http://r{moves}")});
+    let mut spec = json!({"id": id, "topic": topic, "kind": "post", "options": options});
     if id == "notify" {
         spec["notify"] = json!({});
     }
@@ -65,10 +65,15 @@ impl Run {
     fn in_world(mut world: World) -> Self {
         let receivers = Rc::new(RefCell::new(HANDLERS.map(|id| (id, Receiver::default())).into()));
         let shared: Rc<RefCell<BTreeMap<&str, Receiver>>> = Rc::clone(&receivers);
-        world.respond = Some(Box::new(move |now, attempt| {
+        world.respond = Some(Box::new(move |now, attempt, handler| {
             let mut receivers = shared.borrow_mut();
             let receiver = receivers.get_mut(&*attempt.handler.handler).expect("a known handler");
-            receiver.respond(now, &attempt.event)
+            if handler.spec().options == spec("", "", receiver.moves).options {
+                return receiver.respond(now, &attempt.event);
+            }
+            // An earlier receiver fails whenever the current one does.
+            let behaviour = receiver.behaviour;
+            Receiver { behaviour, ..Receiver::default() }.respond(now, &attempt.event)
         }));
 
         let mut run = Self { world, receivers, levels: BTreeMap::new(), downtimes: Vec::new() };
@@ -82,13 +87,20 @@ impl Run {
     }
 
     fn define(&mut self, id: &str) {
-        let put =
-            Command::PutHandler { spec: Arc::new(spec(TOPIC, id)), create: false, file: None };
-        self.world.command(0, put).expect("valid");
+        let spec = Arc::new(spec(TOPIC, id, self.receivers.borrow()[id].moves));
+        let member = self.world.nodes.iter().position(|node| node.member.is_some());
+        let put = Command::PutHandler { spec, create: false, file: None };
+        self.world.command(member.expect("one is up"), put).expect("valid");
+    }
+
+    /// Gives a handler a new receiver, which knows nothing.
+    fn move_handler(&mut self, id: &str) {
+        self.receivers.borrow_mut().get_mut(id).expect("a known handler").replace();
+        self.define(id);
     }
 
     fn start_task(&mut self, member: usize) {
-        let inline = [(SCRIPT_TOPIC.into(), vec![spec(SCRIPT_TOPIC, "script")])].into();
+        let inline = [(SCRIPT_TOPIC.into(), vec![spec(SCRIPT_TOPIC, "script", 0)])].into();
         let progress = rpc::TaskProgress::READY;
         let task = TaskStarted { id: "t".into(), inline, version: 1, progress };
         self.world.input(member, Input::TaskStarted(task));
@@ -99,6 +111,7 @@ impl Run {
             Step::Wait(time) => self.world.run(time),
             Step::Raise(id, level) => self.raise(&id, level),
             Step::Behave(handler, behaviour) => self.behave(handler, behaviour),
+            Step::Move(handler) => self.move_handler(handler),
             Step::Kill(member) => {
                 self.downtimes.push(self.world.now..Duration::MAX);
                 self.world.kill(member);

@@ -27,10 +27,10 @@ fn node(text: &str) -> AlertTopics {
     }
 }
 
-/// The handlers of all nodes have the same id, and differ in their URL.
+/// The handlers of all nodes have the same id, and the same destination. They differ in their user.
 fn inline(nodes: &[&str], version: u64) -> BTreeMap<Str, Vec<HandlerSpec>> {
     let handler = |AlertTopics { source, .. }| {
-        let options = serde_json::json!({"url": format!("http://v{version}-{}", source.node())});
+        let options = serde_json::json!({"url": format!("http://v{version}-{}@r", source.node())});
         let spec = serde_json::json!({"id": "post0", "topic": source.name(), "kind": "post", "options": options});
         (
             source.name().clone(),
@@ -98,6 +98,7 @@ fn edit(world: &mut World, n: usize, nodes: Nodes) {
 fn sent(world: &World) -> String {
     let line = |(event, handler): &(Arc<Event>, Arc<notify::Handler>)| {
         let url = handler.spec().options["url"].as_str().expect("a URL").replace("http://", "");
+        let url = url.trim_end_matches("@r");
         format!("{} {} {} {url}", event.topic, event.body.id, event.body.level)
     };
     sorted(world.attempts.iter().map(line))

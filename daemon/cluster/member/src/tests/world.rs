@@ -56,7 +56,7 @@ pub(super) struct World {
 }
 
 /// Gives the response to an attempt at a time.
-type Respond = Box<dyn FnMut(Duration, &notify::Attempt) -> Outcome>;
+type Respond = Box<dyn FnMut(Duration, &notify::Attempt, &notify::Handler) -> Outcome>;
 
 /// A request to acknowledge an incident.
 pub(super) struct Forwarded {
@@ -512,7 +512,7 @@ impl World {
                 self.schedule(after, Happening::Input(n, life, Input::Probed { id, result }));
             }
             Output::Attempt { attempt, handler } => {
-                self.attempts.push((Arc::clone(&attempt.event), handler));
+                self.attempts.push((Arc::clone(&attempt.event), Arc::clone(&handler)));
                 self.sent.push((
                     n,
                     attempt.handler.to_string(),
@@ -520,7 +520,7 @@ impl World {
                     attempt.event.body.time.0,
                 ));
                 let outcome = match &mut self.respond {
-                    Some(respond) => respond(self.now, &attempt),
+                    Some(respond) => respond(self.now, &attempt, &handler),
                     None => self.outcome.clone(),
                 };
                 let input = Input::Attempted { token: attempt.token, outcome };

@@ -1,7 +1,7 @@
 //! Messages of other releases: those of earlier ones mean the same, and those of later ones do no
 //! harm.
 
-use alert::{Details, Forced, RowValues, Series, SeriesRow, ServerInfo};
+use alert::{Details, Farewell, Forced, RowValues, Series, SeriesRow, ServerInfo};
 use expect_test::expect_file;
 use model::wire::{PROTOCOL, Recording, decode, encode, encode_after};
 
@@ -52,7 +52,11 @@ fn what_earlier_releases_wrote_means_the_same() {
     recording.check("precisions", &[Nanos, Micros, Millis, Seconds, Minutes, Hours]);
     recording.check("guessed precision", &Precision::Auto);
     recording.check("levels", &Level::ALL);
-    recording.check("forced", &Forced { inline: [("h".into(), "{}".into())].into() });
+    recording
+        .check("forced", &Forced { inline: [("h".into(), "{}".into())].into(), farewell: None });
+    let farewells = [Farewell::HandlerChanged, Farewell::HandlerDeleted, Farewell::TopicDeleted];
+    let farewells = farewells.map(|why| Forced { farewell: Some(why), ..Forced::default() });
+    recording.check("farewells", &farewells);
     let server = ServerInfo { hostname: "h".into(), cluster_id: "c".into(), server_id: "s".into() };
     recording.check("default details", &Details::Default(server.into()));
     recording.check("rows", &rows_with_all_kinds_of_values());

@@ -220,10 +220,14 @@ impl Queue {
         true
     }
 
-    pub(super) fn abandon(&mut self, token: u64, shared: &mut Shared) {
+    pub(super) fn is_running(&self, key: u128) -> bool {
+        self.by_key.get(&key).is_some_and(|token| self.entries[token].started.is_some())
+    }
+
+    pub(super) fn abandon(&mut self, token: u64, end: End, shared: &mut Shared) {
         let was_running = self.stop_attempt(token, shared);
         if was_running {
-            self.end(token, End::Cancelled, shared);
+            self.end(token, end, shared);
         }
     }
 
@@ -384,7 +388,7 @@ impl Queue {
             End::Delivered => self.counters.delivered += 1,
             End::Refused(_) => self.counters.refused += 1,
             End::GivenUp(_) => self.counters.given_up += 1,
-            End::Cancelled => self.counters.cancelled += 1,
+            End::Skipped(_) | End::Cancelled => self.counters.cancelled += 1,
             End::Postponed { .. } => {}
         }
         shared.finished.push_back(Finished {

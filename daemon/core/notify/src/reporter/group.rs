@@ -40,6 +40,8 @@ pub(super) struct Group {
     /// Acknowledgements made up to this time aren't forwarded to the pager, because they already
     /// were, or because the incident has grown since.
     pub(super) forwards_after: Time,
+    /// The report isn't dropped before this time, because a farewell needs it.
+    pub(super) kept_until: Time,
     /// The time of the group's entry in the reporter's timers.
     pub(super) timer: Option<Time>,
 }
@@ -59,6 +61,7 @@ impl Group {
             is_due: false,
             not_before: Time::default(),
             forwards_after: Time::default(),
+            kept_until: Time::default(),
             timer: None,
         }
     }

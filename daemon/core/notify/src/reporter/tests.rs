@@ -60,6 +60,25 @@ impl World {
         }
     }
 
+    /// Removes a handler, and sends its farewells at once.
+    fn delete(&mut self, id: &str) {
+        let name = HandlerName { topic: "t".into(), handler: id.into() };
+        let Some(old) = self.handlers.get(&name).cloned() else { return };
+        self.handlers.remove(&name);
+        self.observe_all();
+        let groups = self.reporter.groups_of(&name);
+        for key in groups.map(|(group, _)| GroupKey::new("t", id, group)).collect::<Vec<_>>() {
+            let policy = old.policy().expect("it has notify");
+            let farewell = self.with(|reporter, facts| {
+                reporter.compose_farewell(facts, key, policy, alert::Farewell::HandlerDeleted)
+            });
+            self.messages.extend(farewell.map(|message| (id.into(), message)));
+            if let Some(report) = self.reporter.emptied_report(self.now, key) {
+                self.reporter.merge(self.now, report);
+            }
+        }
+    }
+
     fn observe_all(&mut self) {
         self.reporter.set_handlers(self.now, &self.handlers, &"t".into());
         for event in self.states.clone().values() {
@@ -200,12 +219,7 @@ impl World {
                 self.reporter.reconsider(self.now);
             }
             ["define", id, fields @ ..] => self.define(id, &fields.join(" ")),
-            ["delete", id] => {
-                let name = HandlerName { topic: "t".into(), handler: (*id).into() };
-                self.reporter.resolve_all(self.now, &name);
-                self.handlers.remove(&name);
-                self.observe_all();
-            }
+            ["delete", id] => self.delete(id),
             ["late", lag, changes @ ..] => {
                 self.lag = Duration::parse_go(lag).expect("a duration");
                 self.act(changes);
@@ -462,24 +476,6 @@ fn an_incident_that_is_caught_up_counts_with_its_own_duration() {
     check(BY_RACK, &[begins, "1h late 19m31s a1=O"], &[]);
     check(BY_RACK, &["0s silence a1 55m", begins, ends], &[]);
     check(r#""notify": {"after": "5m"}"#, &[begins, ends], &[]);
-}
-
-#[test]
-fn a_deleted_handler_resolves_its_incidents_unless_another_one_has_them() {
-    check(BY_RACK, &["0s a1=C", "1m delete h"], &["30s a1=C", "63s a1=O"]);
-    check(BY_RACK, &["0s a1=C", "48h delete h"], &["30s a1=C", "172803s a1=O"]);
-    for (successor, expect) in [
-        (r#"h "notify": {}"#, &["0s a1=C"][..]),
-        (r#"renamed "notify": {}"#, &["0s a1=C"]),
-        (r#"grouped "notify": {"group-by": [], "wait": 0}"#, &["0s a1=C", "63s a1=O"]),
-        (
-            r#"other "kind": "post", "options": {"url": "http://o"}, "notify": {}"#,
-            &["0s a1=C", "63s a1=O"],
-        ),
-    ] {
-        let define = format!("61s define {successor}");
-        check(r#""notify": {}"#, &["0s a1=C", "1m delete h", &define], expect);
-    }
 }
 
 #[test]

@@ -43,6 +43,18 @@ fn an_event_goes_to_the_handlers_that_want_it_and_on_to_other_topics() {
 }
 
 #[test]
+fn a_pager_gets_the_end_of_an_incident_that_leaves_its_match() {
+    let pager = r#"{"id":"p","topic":"cpu","kind":"pagerduty2","match":["level=CRITICAL"]}"#;
+    let mut receivers = receivers(&[pager]);
+    let levels = [Level::Critical, Level::Warning, Level::Ok, Level::Critical, Level::Ok];
+    let sent =
+        (1..).zip(levels).flat_map(|(n, level)| receivers.raise(at(n), event("cpu", level, false)));
+    let expect =
+        ["1 CRITICAL", "2 OK", "4 CRITICAL", "5 OK"].map(|line| format!("{line} pagerduty2"));
+    assert_eq!(shown(&sent.collect::<Vec<_>>()), expect);
+}
+
+#[test]
 fn a_quiet_event_changes_the_state_and_nobody_is_told() {
     let mut receivers = receivers(&[]);
     assert!(receivers.raise(at(5), event("cpu", Level::Critical, true)).is_empty());

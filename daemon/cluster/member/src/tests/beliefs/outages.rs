@@ -178,10 +178,7 @@ fn an_edit_of_the_handler_sends_its_waiting_alerts_at_once() {
     run.raise("a", Critical);
     run.world.run(25 * SECOND);
     run.all_behave(Accepts);
-    let mut edited = spec(TOPIC, "plain");
-    edited.options.insert("url".to_owned(), json!("http://other"));
-    let put = Command::PutHandler { spec: Arc::new(edited), create: false, file: None };
-    run.world.command(0, put).expect("valid");
+    run.move_handler("plain");
     run.world.run(SECOND);
     assert_eq!(run.told("plain").len(), 1);
     run.world.run(2 * MINUTE);
@@ -192,9 +189,9 @@ fn an_edit_of_the_handler_sends_its_waiting_alerts_at_once() {
 fn a_fallback_takes_over_as_soon_as_an_alert_is_refused() {
     let mut run = Run::new(3);
     let route = alert::HandlerMatch::Matchers(vec!["level=CRITICAL".to_owned()]);
-    let plain = HandlerSpec { matching: route, ..spec(TOPIC, "plain") };
+    let plain = HandlerSpec { matching: route, ..spec(TOPIC, "plain", 0) };
     let notify = serde_json::from_value(json!({"fallback": true})).expect("valid");
-    for spec in [plain, HandlerSpec { notify, ..spec(TOPIC, "notify") }] {
+    for spec in [plain, HandlerSpec { notify, ..spec(TOPIC, "notify", 0) }] {
         let put = Command::PutHandler { spec: Arc::new(spec), create: false, file: None };
         run.world.command(0, put).expect("valid");
     }

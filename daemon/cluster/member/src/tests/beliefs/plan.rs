@@ -19,6 +19,8 @@ pub(super) enum Step {
     Raise(String, Level),
     /// The receiver of this handler changes its behaviour.
     Behave(&'static str, Behaviour),
+    /// This handler gets another address.
+    Move(&'static str),
     Kill(usize),
     Start(usize),
 }
@@ -35,7 +37,7 @@ pub(super) fn random(seed: u64, members: usize) -> Vec<Step> {
     let mut down = None;
     let kills = seed % 4 != 3;
     for _ in 0..STEPS {
-        match rng.next_u32() % 20 {
+        match rng.next_u32() % 22 {
             0..11 if members > 1 || down.is_none() => {
                 let alert = rng.next_u32() as usize % ALERTS.len();
                 let level = match levels[alert] {
@@ -56,6 +58,9 @@ pub(super) fn random(seed: u64, members: usize) -> Vec<Step> {
                 steps.push(Step::Behave(handler, behaviour));
             }
             17 => steps.push(Step::Wait(TIMEOUT + 2 * MINUTE)),
+            20.. if members > 1 || down.is_none() => {
+                steps.push(Step::Move(pick(rng, &["plain", "notify"])));
+            }
             _ if !kills => {}
             _ if down.is_some() => steps.extend(down.take().map(Step::Start)),
             _ => {

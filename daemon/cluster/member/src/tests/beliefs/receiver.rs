@@ -26,6 +26,8 @@ pub(super) enum Behaviour {
 #[derive(Debug, Default)]
 pub(super) struct Receiver {
     pub(super) behaviour: Behaviour,
+    /// The number of receivers that its handler had before it.
+    pub(super) moves: usize,
     /// The time and the alert of each request.
     pub(super) requests: Vec<(Duration, Str)>,
     /// The requests that it has accepted.
@@ -37,6 +39,10 @@ pub(super) struct Receiver {
 }
 
 impl Receiver {
+    pub(super) fn replace(&mut self) {
+        *self = Self { behaviour: self.behaviour, moves: self.moves + 1, ..Self::default() };
+    }
+
     pub(super) fn respond(&mut self, now: Duration, event: &Event) -> Outcome {
         let id = &event.body.id;
         self.requests.push((now, id.clone()));

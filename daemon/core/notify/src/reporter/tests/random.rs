@@ -89,12 +89,11 @@ impl Judge {
             }
             Step::Pass { ticks } => (0..*ticks).for_each(|_| self.pass(TICK)),
         }
-        // A member that restarts forgets the handlers that were deleted, so they get their time.
         let is_deletion = matches!(step, Step::Act(words) if words.starts_with("delete"));
         if is_deletion {
             self.untold.clear();
         }
-        self.pass(if is_deletion { TICK } else { Duration(0) });
+        self.pass(Duration(0));
     }
 
     fn handler(&self, id: &Str) -> Option<&Arc<Handler>> {

@@ -1,0 +1,129 @@
+//! Delivers farewells, which tell a receiver that it will hear no more of an alert.
+//!
+//! They're sent on a best-effort basis, because a handler is often changed after its receiver has
+//! gone. So a farewell is never parked, and the first one that fails for good ends the others.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use alert::{Event, Farewell, GroupKey, HandlerName};
+use dedup::{QueueId, Waiting};
+use notify::{Attempt, Destination, End, Finished, Handler, Persistence};
+
+use super::group_messages::Context;
+use super::{Effect, Events};
+
+/// The farewells of a deleted handler wait this long, because it may be defined again, under the
+/// same name or another.
+const GRACE: Duration = Duration::from_secs(3);
+
+/// A receiver that keeps no incidents gets no farewell after this time, so that it isn't flooded.
+const MAX_TIME: Duration = Duration::from_mins(1);
+
+/// The handlers that have farewells, each with the destinations that have failed to take one.
+#[derive(Default)]
+pub(super) struct Farewells(BTreeMap<HandlerName, BTreeSet<Destination>>);
+
+impl Farewells {
+    /// Gives the receivers of a handler that has changed again another chance.
+    pub(super) fn begin(&mut self, name: &HandlerName) {
+        if let Some(failed) = self.0.get_mut(name) {
+            failed.clear();
+        }
+    }
+
+    fn has_failed(&self, name: &HandlerName, destination: Destination) -> bool {
+        self.0.get(name).is_some_and(|failed| failed.contains(&destination))
+    }
+}
+
+/// The earliest time at which a waiting event may be sent, as far as farewells are concerned.
+pub(super) fn not_before(Waiting { event, since }: &Waiting) -> Duration {
+    if event.farewell() == Some(Farewell::HandlerDeleted) { *since + GRACE } else { Duration::ZERO }
+}
+
+impl Events {
+    /// Call this before a farewell of the `old` handler is passed to delivery.
+    pub(super) fn start_farewell(&mut self, name: &HandlerName, old: &Handler) -> Persistence {
+        self.farewells.0.entry(name.clone()).or_default();
+        match self.handlers.active(name) {
+            // The alerts for the new receiver are waiting behind it.
+            Some(new) if new.destination() != old.destination() => Persistence::OneAttempt,
+            Some(_) => Persistence::Retried,
+            None => {
+                self.delivery.set_parallel(name, old.parallel());
+                Persistence::Retried
+            }
+        }
+    }
+
+    /// What the receiver of the `old` handler gets, or else how the delivery ends.
+    pub(super) fn compose_farewell(
+        &self,
+        attempt: &Attempt,
+        old: &Handler,
+        farewell: Farewell,
+    ) -> Result<Arc<Event>, End> {
+        let Attempt { handler: name, event, since, .. } = attempt;
+        let skipped = |why: &str| End::Skipped(why.to_owned());
+        let is_late = !old.keeps_incidents() && *since + MAX_TIME <= self.now.elapsed;
+        if is_late || self.farewells.has_failed(name, old.destination()) {
+            return Err(skipped("the receiver didn't accept it in time"));
+        }
+        let Some(policy) = old.policy() else { return Ok(old.outgoing(event)) };
+        let key = GroupKey::new(&name.topic, &name.handler, &event.body.id);
+        let context = Context::new(self.now, &self.handlers, &self.states, &self.order);
+        let message = self.group_messages.compose_farewell(context, key, policy, farewell);
+        message.map(Arc::new).ok_or_else(|| skipped("the receiver has no incident"))
+    }
+
+    pub(super) fn farewell_finished(&mut self, finished: &Finished) {
+        let Finished { handler: name, event, key, end, .. } = finished;
+        let is_final = *end != End::Cancelled;
+        if let Some(old) = self.handlers.for_event(name, event).filter(|_| is_final) {
+            if matches!(end, End::Postponed { .. } | End::GivenUp(_)) {
+                self.farewells.0.entry(name.clone()).or_default().insert(old.destination());
+            }
+            let new = self.handlers.active(name).cloned();
+            let is_same_receiver = |new: &Arc<Handler>| new.destination() == old.destination();
+            if !new.as_ref().is_some_and(is_same_receiver) {
+                self.delivery.forget_error(name);
+            }
+            if old.policy().is_some() {
+                let is_back =
+                    new.is_some_and(|new| is_same_receiver(&new) && new.policy().is_some());
+                self.end_report(GroupKey::new(&name.topic, &name.handler, &event.body.id), is_back);
+            }
+        }
+        self.dedup.ended(self.now.elapsed, QueueId(*key), is_final, &self.order);
+    }
+
+    /// Records that a group's receiver has no alerts, so that a new one is sent all of them. That
+    /// doesn't apply if the old handler `is_back`.
+    fn end_report(&mut self, key: GroupKey, is_back: bool) {
+        let report = self.group_messages.reporter().emptied_report(self.now.wall, key);
+        if let Some(mut report) = report.filter(|_| !is_back) {
+            report.add_sender(self.me, report.at);
+            self.merge_report(report);
+            self.effects.push_back(Effect::PushReport(key));
+        }
+        self.group_messages.farewell_ended(self.now.wall, key);
+    }
+
+    /// Forgets the handlers whose farewells are all done.
+    pub(crate) fn forget_farewells(&mut self) {
+        if self.farewells.0.is_empty() {
+            return;
+        }
+        let busy = self.dedup.waiting().filter(|pending| pending.event.forced.is_some());
+        let busy = busy.map(|pending| (pending.event.topic.clone(), pending.handler));
+        let busy: BTreeSet<_> =
+            busy.map(|(topic, handler)| HandlerName { topic, handler }).collect();
+        for (name, _) in self.farewells.0.extract_if(.., |name, _| !busy.contains(name)) {
+            if self.handlers.get(&name).is_none() {
+                self.delivery.remove_handler(&name);
+            }
+        }
+    }
+}
