@@ -112,7 +112,13 @@ impl Events {
         let began = Some(event.body.time.minus(event.body.duration));
         let topics = self.states.topics();
         match topics.alert(&event.topic, &event.body.id) {
-            Some(state) => self.has_other_origin(&state.origin, event) || began <= ended_at(&state),
+            Some(state) => {
+                let is_resolved_by_accident = state.level == Level::Ok
+                    && state.origin.source != event.body.source
+                    && event.body.has_default_id();
+                (self.has_other_origin(&state.origin, event) && !is_resolved_by_accident)
+                    || began <= ended_at(&state)
+            }
             None => began <= deleted || topics.overflowed() > 0,
         }
     }

@@ -118,6 +118,25 @@ fn tasks_and_groups_that_share_an_id_do_not_correct_each_other() {
 }
 
 #[test]
+fn the_recovery_of_another_rule_is_corrected_only_if_they_share_the_id_by_default() {
+    for (id, expect) in [("cpu:nil", &[Critical, Ok, Critical][..]), ("chosen", &[Critical, Ok])] {
+        let mut world = cluster();
+        let raised_by = |task: &str, at, level| {
+            let mut event = alert(at, level);
+            let body = Arc::make_mut(&mut event.body);
+            body.id = id.into();
+            body.source = Source::for_node(None, task, "alert2");
+            body.data.task = task.into();
+            event
+        };
+        raise(&mut world, &ALL, &raised_by("t", 1, Critical));
+        raise(&mut world, &ALL, &raised_by("u", 2, Ok));
+        correct_on_all(&mut world, &raised_by("t", 3, Critical));
+        assert_eq!(sent(&mut world), expect, "{id}");
+    }
+}
+
+#[test]
 fn an_alert_that_was_ended_stays_ok() {
     let mut world = cluster();
     raise(&mut world, &ALL, &alert(1, Critical));
