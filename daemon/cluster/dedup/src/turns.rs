@@ -413,6 +413,15 @@ impl Dedup {
         self.decide(id, cluster);
     }
 
+    /// Marks all events of one queue as done without sending them, and tells the other members.
+    pub fn skip(&mut self, now: Duration, id: QueueId, cluster: &impl Cluster) {
+        self.now = now;
+        let Some(PendingEvent { event, .. }) = self.waiting_in(id).last() else { return };
+        self.advance(id, event.body.position);
+        self.send_progress(id, &cluster.audience(&event));
+        self.decide(id, cluster);
+    }
+
     /// Drops all events of one queue, without marking them as done.
     pub fn withdraw_queue(&mut self, now: Duration, id: QueueId, cluster: &impl Cluster) {
         self.now = now;

@@ -9,6 +9,7 @@
 //! [`Events`].
 
 mod availability;
+mod backlog;
 mod catch_up_wait;
 mod corrections;
 mod deliver;

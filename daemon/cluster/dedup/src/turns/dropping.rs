@@ -54,6 +54,11 @@ impl Dedup {
         }
     }
 
+    /// True once [`Dedup::expire`] has found that a queue has been failing for the whole timeout.
+    pub fn is_overdue(&self, id: QueueId) -> bool {
+        self.queues.get(&id).is_some_and(|queue| queue.failures.is_overdue)
+    }
+
     /// Makes room for another event, at the expense of the handler that has the most. That handler
     /// first loses the events that have a successor, and then its oldest alerts.
     pub(super) fn make_room(&mut self, cluster: &impl Cluster) {

@@ -26,6 +26,7 @@ impl Events {
         let now = self.now.elapsed;
         if self.dedup.note_recovery(now, handler, why) {
             self.expire_parked(handler);
+            self.summarise_backlog(handler);
             self.dedup.resume(now, handler, why, &self.order);
         }
     }

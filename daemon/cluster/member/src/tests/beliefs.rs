@@ -125,8 +125,14 @@ impl Run {
     }
 
     fn raise(&mut self, id: &str, level: Level) {
+        self.raise_in_group(id, &format!("host={id}"), level);
+    }
+
+    fn raise_in_group(&mut self, id: &str, group: &str, level: Level) {
         self.levels.entry(id.into()).or_default().push((self.world.now, level));
-        let body = Arc::new(Body { level, ..Body::sample(id, self.world.now().wall) });
+        let mut body = Body { level, ..Body::sample(id, self.world.now().wall) };
+        body.data.group = group.into();
+        let body = Arc::new(body);
         for member in 0..self.world.nodes.len() {
             for topic in [TOPIC, SCRIPT_TOPIC] {
                 let event = Event { version: 1, ..Event::new(topic.into(), Arc::clone(&body)) };

@@ -172,6 +172,41 @@ fn a_restart_brings_no_expired_event_back() {
 }
 
 #[test]
+fn a_long_backlog_of_ids_from_one_group_arrives_as_one_summary() {
+    for (members, ids, outage, expect) in [
+        (1, 150, TIMEOUT + 2 * MINUTE, 1),
+        (3, 150, TIMEOUT + 2 * MINUTE, 1),
+        (1, 150, 2 * MINUTE, 150),
+        (1, 100, TIMEOUT + 2 * MINUTE, 100),
+    ] {
+        let mut run = Run::new(members);
+        run.all_behave(Refuses);
+        for number in 0..ids {
+            let level = if number == 7 { Critical } else { Warning };
+            run.raise_in_group(&format!("line{number:03}"), "file=syslog", level);
+            run.world.run(SECOND / 10);
+        }
+        run.raise("host", Warning);
+        run.world.run(outage);
+        run.all_behave(Accepts);
+        run.world.attempts.clear();
+        run.world.run(3 * MINUTE);
+
+        let case = format!("{members} members, {ids} IDs, {outage:?}");
+        let told = run.told("plain");
+        // The probe that finds the receiver back is sent as it is.
+        assert!((expect + 1..=expect + 2).contains(&told.len()), "{case}: {told:?}");
+        assert!(told.contains(&("host".to_owned(), Warning)), "{case}");
+        assert!(told.contains(&("line007".to_owned(), Critical)), "{case}");
+        let sent = run.world.attempts.iter().filter(|(_, handler)| handler.spec().id == "plain");
+        let summarised = sent.filter_map(|(event, _)| {
+            event.body.message.split_once("(and ")?.1.split(' ').next()?.parse::<usize>().ok()
+        });
+        assert_eq!(told.len() + summarised.sum::<usize>(), ids + 1, "{case}");
+    }
+}
+
+#[test]
 fn an_edit_of_the_handler_sends_its_waiting_alerts_at_once() {
     let mut run = Run::new(3);
     run.all_behave(Refuses);
