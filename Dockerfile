@@ -3,7 +3,7 @@
 #   docker build --target kapacitor-operator .
 # Releases and tests build the same two stages without Docker, with release/mkimage.py.
 
-FROM docker.io/library/rust:1.95.0-slim-bookworm AS build
+FROM docker.io/library/rust:1.100.1-slim-bookworm AS build
 RUN apt-get update && apt-get install --yes --no-install-recommends musl-tools rsync
 RUN rustup target add "$(uname -m)-unknown-linux-musl"
 WORKDIR /src

@@ -15,6 +15,10 @@ if ! docker container inspect debian >/dev/null 2>&1; then
     if micromamba=$(command -v micromamba); then volumes+=(--volume "$micromamba:/usr/local/bin/micromamba:ro"); fi
     docker run --detach --init --name debian --privileged --cgroupns=host --tmpfs /run:exec \
         "${volumes[@]}" --workdir /project "${BUILD_IMAGE:-rust:bookworm}" sleep infinity
+    # Debian's Python is too old.
+    docker run --rm "python:$(<.python-version)-bookworm" tar -C /usr/local -c . |
+        docker exec --interactive debian tar -C /usr/local -x
+    docker exec debian ldconfig
     docker exec debian git config --global safe.directory /project
     docker exec debian e2e/install/packages.sh
 fi >&2

@@ -26,6 +26,9 @@ jobs:
         with:
           cache-bin: false
           save-if: ${{ github.ref == 'refs/heads/main' }}
+      - uses: actions/setup-python@6d4fd22b20465ccc0f7354476588e8df7c9ca0e0 # v7.1.0
+        with:
+          python-version-file: .python-version
       - run: cargo fetch --locked
       - run: make test
       # It downloads InfluxDB on Ubuntu, and runs without it on macOS.
@@ -69,6 +72,9 @@ jobs:
         with:
           cache-bin: false
           save-if: ${{ github.ref == 'refs/heads/main' }}
+      - uses: actions/setup-python@6d4fd22b20465ccc0f7354476588e8df7c9ca0e0 # v7.1.0
+        with:
+          python-version-file: .python-version
       - run: make programs
       - run: e2e/demo/demo.py --programs "target/$(release/target.sh)/release" --exit
   compose:

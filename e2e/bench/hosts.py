@@ -71,5 +71,5 @@ class Hosts:
             while await reader.readuntil(END_OF_HEAD):
                 text = ''.join(point.as_metrics() for point in self.sample(host))
                 writer.write((SCRAPED % (len(text), text)).encode())
-        except (asyncio.IncompleteReadError, ConnectionError, asyncio.CancelledError):  # the run is over
+        except asyncio.IncompleteReadError, ConnectionError, asyncio.CancelledError:  # the run is over
             writer.close()

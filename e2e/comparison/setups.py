@@ -28,7 +28,7 @@ class Url(typing.NamedTuple):
         """Returns the status, or None if there is no response."""
         try:
             return Server(self.address, TIMEOUT).ask('POST', self.path, lines).status
-        except (OSError, http.client.HTTPException):
+        except OSError, http.client.HTTPException:
             return None
 
     def accepts(self, lines):

@@ -362,7 +362,7 @@ class Comparison:
         rows += [[name, *(str(n[column]) for column in COLUMNS)] for name, n in [*counts, ('all', self.total)]]
         widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
         rows.insert(1, ['-' * width for width in widths])
-        return '\n'.join('| %s |' % ' | '.join(map(str.ljust, row, widths)) for row in rows)
+        return '\n'.join('| %s |' % ' | '.join(map(str.ljust, row, widths, strict=True)) for row in rows)
 
     def differences(self):
         return sorted((f for f in self.findings if f.column not in TOTALS), key=lambda f: f.time)

@@ -50,7 +50,7 @@ def call(method, path, body=None):
         try:
             response = connection.ask(method, '/kapacitor/v1' + path, body)
             return response.status, response.body
-        except (OSError, http.client.HTTPException):
+        except OSError, http.client.HTTPException:
             connection.close()
             LOCAL.connection = None
             if attempt:
@@ -171,7 +171,7 @@ def is_close(want, got):
     if isinstance(want, str) and isinstance(got, str) and want.startswith('invalid '):
         return same_mistake(want, got)
     if isinstance(want, list) and isinstance(got, list):
-        return len(want) == len(got) and all(map(is_close, want, got))
+        return len(want) == len(got) and all(map(is_close, want, got, strict=True))
     if isinstance(want, dict) and isinstance(got, dict):
         return want.keys() == got.keys() and all(is_close(want[key], got[key]) for key in want)
     if (

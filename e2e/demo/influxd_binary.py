@@ -61,7 +61,7 @@ def find(say):
 def is_version_1(influxd):
     try:
         output = run([influxd, 'version'], time.monotonic() + VERSION_LIMIT)
-    except (OSError, subprocess.SubprocessError):
+    except OSError, subprocess.SubprocessError:
         return False
     return re.search(r'^InfluxDB v?1\.', output, re.MULTILINE) is not None
 

@@ -103,7 +103,7 @@ class Process:
         for path in pathlib.Path('/proc/%d/task' % self.pid).glob('*/stat'):
             try:
                 name, seconds = _read_stat(path)
-            except (FileNotFoundError, ProcessLookupError):  # the thread has just ended
+            except FileNotFoundError, ProcessLookupError:  # the thread has just ended
                 continue
             sums[name.rstrip('0123456789')] += seconds
         return sums

@@ -14,15 +14,15 @@ cd "$(dirname "$0")/../.."
 options=(--quiet --disable-pip-version-check)
 pytest=pytest==9.2.0
 case ${1-} in
-agents) wanted=(protobuf==7.37.1 grpcio-tools==1.86.0) ;;
-browser) wanted=("$pytest" playwright==1.66.1 axe-playwright-python==0.1.8 pillow==13.0.0) ;;
+agents) wanted=(protobuf==7.37.1 grpcio-tools==1.86.1) ;;
+browser) wanted=("$pytest" playwright==1.66.1 axe-playwright-python==0.1.10 pillow==13.1.0) ;;
 checkers)
-    wanted=(kubernetes-validate==1.37.0 checkov==3.3.30 jsonschema==4.26.0)
+    wanted=(kubernetes-validate==1.37.0 checkov==3.4.20 jsonschema==4.26.0)
     options+=(--no-compile) # most of their modules are never imported
     ;;
 containers) wanted=("$pytest" pytest-xdist==3.9.0) ;;
 mypy) wanted=(mypy==2.5.0) ;;
-ruff) wanted=(ruff==0.17.8) ;;
+ruff) wanted=(ruff==0.17.9) ;;
 schemathesis) wanted=(schemathesis==4.32.5 hypothesis==6.179.0) ;;
 *)
     echo "invalid set '${1-}': expected agents, browser, checkers, containers, mypy, ruff or schemathesis" >&2

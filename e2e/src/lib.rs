@@ -27,6 +27,9 @@ pub mod program;
 mod receiver;
 mod wait;
 
+// Only their features are needed: see Cargo.toml.
+use {byteorder as _, chrono as _};
+
 pub use influx::Influx;
 pub use influxd::Influxd;
 pub use lab::{Host, Lab};

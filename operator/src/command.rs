@@ -80,7 +80,7 @@ fn with_context(
     flags: &Flags,
     command: impl AsyncFnOnce(&Flags, Arc<Context>) -> anyhow::Result<()>,
 ) -> anyhow::Result<()> {
-    let _ = rustls::crypto::ring::default_provider().install_default();
+    let _ = connect::crypto_provider().install_default();
     let options = Options {
         image: flags.image.clone(),
         // The chart passes an empty value for all namespaces.

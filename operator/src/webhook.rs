@@ -195,6 +195,8 @@ async fn certificate(client: &Client, name: &str) -> anyhow::Result<TlsAcceptor>
         }
     }
     let chain = vec![CertificateDer::from_pem_slice(&certificate.0)?];
-    let config = rustls::ServerConfig::builder().with_no_client_auth();
+    let config = rustls::ServerConfig::builder_with_provider(Arc::new(connect::crypto_provider()))
+        .with_safe_default_protocol_versions()?
+        .with_no_client_auth();
     Ok(Arc::new(config.with_single_cert(chain, PrivateKeyDer::from_pem_slice(&key.0)?)?).into())
 }

@@ -49,7 +49,7 @@ async fn it_gets_a_dry_run_or_is_refused() {
         }
         let path = with_values(path);
         let body = body_for(method, &path);
-        let text = body.as_ref().map(Json::to_string).unwrap_or_default();
+        let text = body.as_ref().map_or_default(Json::to_string);
         for query in MISSPELT.into_iter().chain(["dry-run=true"]) {
             let target = format!("{path}?{query}");
             let headers = [("Authorization", &*login)];

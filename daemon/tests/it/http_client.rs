@@ -85,7 +85,7 @@ pub(crate) async fn raw(to: SocketAddr, bytes: &[u8]) -> Vec<u8> {
 /// Makes calls like a member with this key, or like an outsider if there is none. Trusts any
 /// server.
 pub(crate) fn rpc_client(key: Option<[u8; 32]>) -> reqwest::Client {
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = Arc::new(connect::crypto_provider());
     let config = ClientConfig::builder_with_provider(provider.clone())
         .with_safe_default_protocol_versions()
         .expect("TLS of today")

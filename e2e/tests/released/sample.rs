@@ -182,7 +182,7 @@ fn start_influxdb(manifest: &Json) -> Receiver {
 
     Receiver::start_with_body(move |request| {
         let query = form_urlencoded::parse(&request.body).find(|(name, _)| name == "q");
-        let query = query.map(|(_, query)| query).unwrap_or_default();
+        let query = query.map_or_default(|(_, query)| query);
         let (columns, rows): (&[&str], _) = if query == "SHOW DATABASES" {
             (&["name"], vec![json!(["telegraf"]), json!(["stored"]), json!(["results"])])
         } else if query.starts_with("SHOW RETENTION POLICIES") {

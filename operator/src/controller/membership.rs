@@ -159,7 +159,7 @@ impl Reconciler<'_> {
         );
         // Errors are common while members join by themselves, since a member makes one change at a
         // time.
-        let error = result.err().map(|error| format!(": {error}")).unwrap_or_default();
+        let error = result.err().map_or_default(|error| format!(": {error}"));
         Err(Wait::Scaling.because(format!("{action}{error}")))
     }
 

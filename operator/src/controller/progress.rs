@@ -46,7 +46,7 @@ impl Snapshot {
         }
         let outdated = self.outdated_pods().count();
         if outdated > 0 || !self.is_observed() {
-            let waiting = waiting.map(|waiting| format!("; {waiting}")).unwrap_or_default();
+            let waiting = waiting.map_or_default(|waiting| format!("; {waiting}"));
             return Err(Wait::Updating.because(format!("{outdated} pods left to update{waiting}")));
         }
         let Some(waiting) = waiting.or_else(|| self.split()) else { return Ok(()) };

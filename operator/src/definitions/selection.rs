@@ -326,7 +326,7 @@ impl Entry {
                 script,
                 prefix: self.prefix.clone(),
                 influxdb: self.influxdb.clone(),
-                template_id: self.template.as_ref().map(|(id, _)| id.clone()).unwrap_or_default(),
+                template_id: self.template.as_ref().map_or_default(|(id, _)| id.clone()),
                 vars: task.vars.as_object().cloned().unwrap_or_default(),
                 dbrps: task
                     .dbrps

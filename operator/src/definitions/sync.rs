@@ -204,7 +204,7 @@ impl ClusterSync {
         let change = |entry: &&Entry| {
             entry.change(|reference| {
                 let (_, value) = &self.secrets[&secret_key(entry, reference)];
-                value.as_ref().map(|value| value.text.clone()).unwrap_or_default()
+                value.as_ref().map_or_default(|value| value.text.clone())
             })
         };
         let changes: Vec<_> = batch.iter().map(change).collect();
@@ -288,7 +288,7 @@ pub(super) fn judge(entry: &Entry, inventories: &[Inventory]) -> Verdict {
     let (running, members) = count_members(&states, inventories);
     let fault = |state: &ManagedState| state.fault.map(DefinitionReason::from);
     let worst = states.iter().max_by_key(|state| (fault(state), !state.error.is_empty()));
-    let error = worst.map(|state| in_kubernetes_terms(&state.error)).unwrap_or_default();
+    let error = worst.map_or_default(|state| in_kubernetes_terms(&state.error));
 
     let id = &entry.key.id;
     let is_pending = running == 0 || running < members;

@@ -24,7 +24,7 @@ pub(crate) fn later(text: &str, zone: &TimeZone) -> Result<Time, Failure> {
 
 /// Like [`later`], but `2h` is before `now`, and a time of day alone is the last such time.
 pub(crate) fn earlier(text: &str, now: Time, zone: &TimeZone) -> Result<Time, Failure> {
-    let today = now.to_timestamp().to_zoned(zone.clone()).date();
+    let today = now.to_timestamp().to_zoned_datetime(zone.clone()).date();
     let days = [Some(today), today.yesterday().ok()].into_iter().flatten();
     let mut on_days = days.filter_map(|day| absolute(&format!("{day} {text:0>5}"), zone));
     let time = duration(text).map(|age| now.minus(age)).ok().or_else(|| absolute(text, zone));
@@ -37,7 +37,8 @@ pub(crate) fn earlier(text: &str, now: Time, zone: &TimeZone) -> Result<Time, Fa
 
 fn absolute(text: &str, zone: &TimeZone) -> Option<Time> {
     text.parse().ok().or_else(|| {
-        let time = text.parse::<jiff::civil::DateTime>().ok()?.to_zoned(zone.clone()).ok()?;
+        let time =
+            text.parse::<jiff::civil::DateTime>().ok()?.to_zoned_datetime(zone.clone()).ok()?;
         i64::try_from(time.timestamp().as_nanosecond()).ok().map(Time)
     })
 }
@@ -54,7 +55,7 @@ pub(crate) fn rfc822(text: &str, zone: &TimeZone) -> String {
 /// Converts an RFC 3339 time to a `strftime` format. Returns any other text unchanged.
 pub(crate) fn reformat(text: &str, format: &str, zone: &TimeZone) -> String {
     let Ok(time) = text.parse::<Timestamp>() else { return text.to_owned() };
-    time.to_zoned(zone.clone()).strftime(format).to_string()
+    time.to_zoned_datetime(zone.clone()).strftime(format).to_string()
 }
 
 #[cfg(test)]

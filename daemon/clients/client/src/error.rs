@@ -53,7 +53,7 @@ impl Error {
     }
 
     pub(crate) fn from_transport(address: &Address, error: reqwest::Error) -> Self {
-        let root = error_chain(&error).last().map(plain).unwrap_or_default();
+        let root = error_chain(&error).last().map_or_default(plain);
         let tls = error_chain(&error).find_map(|cause| cause.downcast_ref());
         let http = error_chain(&error).filter_map(|cause| cause.downcast_ref()).last();
         let is_closed = |http: &hyper::Error| {

@@ -166,13 +166,22 @@ pub fn http_client_builder(
     Ok(proxy::follow_environment(builder, guard))
 }
 
+/// The cryptography of all TLS connections.
+#[expect(
+    deprecated,
+    reason = "ring lacks post-quantum algorithms, but is quick to build and small"
+)]
+pub fn crypto_provider() -> rustls::crypto::CryptoProvider {
+    rustls::crypto::ring::default_provider()
+}
+
 /// The TLS configuration, also for protocols other than HTTP.
 ///
 /// # Errors
 /// If a certificate or the key in `tls` is missing or malformed, or the key does not match its
 /// certificate.
 pub fn client_config(tls: &Tls) -> Result<rustls::ClientConfig, TlsError> {
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = Arc::new(crypto_provider());
     let builder = rustls::ClientConfig::builder_with_provider(provider.clone())
         .with_safe_default_protocol_versions()
         .expect("the provider supports the default TLS versions");

@@ -103,7 +103,7 @@ mod tests {
         let [trusted, expired, stranger] = [4000, 2000, 4000].map(self_signed);
         let mut roots = RootCertStore::empty();
         roots.add_parsable_certificates([trusted.clone(), expired.clone()]);
-        let algorithms = rustls::crypto::ring::default_provider().signature_verification_algorithms;
+        let algorithms = crate::crypto_provider().signature_verification_algorithms;
         let verifier = TrustRoots { roots, algorithms };
         for (certificate, host, expect) in [
             (&trusted, "lab", "Ok("),

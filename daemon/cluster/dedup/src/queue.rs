@@ -133,7 +133,7 @@ impl Queue {
 
     /// The delivery order of the oldest event.
     pub(crate) fn order(&self, cluster: &impl Cluster) -> Vec<MemberId> {
-        self.events.values().next().map(|first| cluster.order(&first.event)).unwrap_or_default()
+        self.events.values().next().map_or_default(|first| cluster.order(&first.event))
     }
 
     pub(crate) fn last_offered(&self, to: MemberId) -> Position {

@@ -24,7 +24,7 @@ impl Identity {
     /// The first bytes of the detector's packets. They are not sent, because the header has the
     /// same data.
     pub(crate) fn prefix(id: MemberId, boot: BootGeneration) -> Vec<u8> {
-        postcard::to_allocvec(&(id.as_uuid().as_bytes(), boot.0)).expect("plain data")
+        postcard::to_vec(&(id.as_uuid().as_bytes(), boot.0)).expect("plain data")
     }
 }
 
@@ -73,10 +73,10 @@ mod tests {
     #[test]
     fn identity_is_at_most_38_bytes() {
         let real = identity(1_790_000_000_000, 3);
-        assert_eq!(postcard::to_allocvec(&real).unwrap().len(), 23);
+        assert_eq!(postcard::to_vec(&real).unwrap().len(), 23);
         let longest = identity(u64::MAX, u32::MAX);
-        assert!(postcard::to_allocvec(&longest).unwrap().len() <= 38);
-        let bytes = postcard::to_allocvec(&real).unwrap();
+        assert!(postcard::to_vec(&longest).unwrap().len() <= 38);
+        let bytes = postcard::to_vec(&real).unwrap();
         assert_eq!(postcard::from_bytes::<Identity>(&bytes).unwrap(), real);
     }
 

@@ -151,7 +151,7 @@ impl Envelope {
             boot: self.boot.0,
             counter: self.counter,
         };
-        let head = postcard::to_allocvec(&header).expect("plain data");
+        let head = postcard::to_vec(&header).expect("plain data");
         let Some(key) = key else {
             return [&head[..], self.cluster.as_uuid().as_bytes(), body].concat();
         };

@@ -282,8 +282,7 @@ impl Registers {
         file: Option<u64>,
     ) -> Stamp {
         let stamp = Stamp { version: self.highest + 1, member: self.me };
-        let mut past_writes =
-            self.state(&key).map(|old| old.past_writes.clone()).unwrap_or_default();
+        let mut past_writes = self.state(&key).map_or_default(|old| old.past_writes.clone());
         remember(&mut past_writes, PastWrite { stamp, file, value: value_hash(value.as_ref()) });
         let state = RegisterState { stamp, value, written: wall.0, past_writes, lost: None };
         self.put(key, state, None);

@@ -76,7 +76,7 @@ struct Falls {
 impl Lag {
     pub(crate) fn fell_behind(&mut self, now: Instant, cause: Cause) {
         let is_new = self.falls.as_ref().is_none_or(|falls| falls.last + SAME_EPISODE < now);
-        let mut episodes = self.falls.take().map(|falls| falls.episodes).unwrap_or_default();
+        let mut episodes = self.falls.take().map_or_default(|falls| falls.episodes);
         if is_new {
             self.copy_back_off = Duration::ZERO;
             if episodes.len() == TOO_OFTEN {

@@ -217,7 +217,7 @@ impl ChaosOptions {
         };
         let ChaosPlan { members, minutes, every, delay, task_members, zones, .. } = self.plan;
         let faults: String = self.faults.iter().map(|name| format!(" --faults {name}")).collect();
-        let machine = self.plan.machine.map(|n| format!(" --host {n}")).unwrap_or_default();
+        let machine = self.plan.machine.map_or_default(|n| format!(" --host {n}"));
         Some(format!(
             "{reason}\n  simulate chaos --members {members} --seeds {seed} --minutes {minutes} \
              --every {every} --redundancy {} --delay {delay} --task-members {task_members} \

@@ -53,7 +53,7 @@ impl ColumnBatch<'_> {
 pub(crate) struct Column {
     cells: Cells,
     /// The tags and types of the points. Together, the runs cover all cells.
-    runs: SmallVec<[Run; 1]>,
+    runs: SmallVec<Run, 1>,
     /// The points that may yet be selected, and those whose value does not fit a cell.
     kept: Option<Box<KeptPoints>>,
 }

@@ -90,7 +90,8 @@ pub fn kept_open_by<'a>(
     end: &Event,
     has_left: bool,
 ) -> Option<&'a Arc<Handler>> {
-    if !has_left && !(sender.keeps_incidents() && end.body.has_default_id()) {
+    let may_share_id = sender.keeps_incidents() && end.body.has_default_id();
+    if !has_left && !may_share_id {
         return None;
     }
     let id = &end.body.id;

@@ -127,7 +127,7 @@ impl Reporter {
         let mut new = BTreeMap::new();
         for handler in handlers.for_topic(topic).filter(|handler| handler.policy().is_some()) {
             let id = handler.name().handler;
-            let group_of = old.remove(&id).map(|tracked| tracked.group_of).unwrap_or_default();
+            let group_of = old.remove(&id).map_or_default(|tracked| tracked.group_of);
             new.insert(id, Tracked { handler: Arc::clone(handler), group_of });
         }
         if new.is_empty() && old.is_empty() {
@@ -368,7 +368,7 @@ impl Reporter {
 
     /// The ids of the alerts in a group whose current level is not in its report.
     pub fn differences(&self, key: GroupKey) -> Vec<Str> {
-        self.groups.get(&key).map(Group::differences).unwrap_or_default()
+        self.groups.get(&key).map_or_default(Group::differences)
     }
 
     /// The topic and the id of each alert whose end a handler has yet to send.

@@ -236,7 +236,7 @@ fn length(duration: Duration) -> String {
 }
 
 fn local_time(time: Time, zone: &TimeZone) -> String {
-    time.to_timestamp().to_zoned(zone.clone()).strftime("%a %-d %b %H:%M %Z").to_string()
+    time.to_timestamp().to_zoned_datetime(zone.clone()).strftime("%a %-d %b %H:%M %Z").to_string()
 }
 
 /// Makes the addresses of the status page.

@@ -119,7 +119,7 @@ fn shown(request: HandlerRequest) -> String {
             format!("{broker}\n{} {}{how}\n{}", to.topic, to.quality, to.payload)
         }
         HandlerRequest::Kafka(record) => {
-            let hash = record.hash.map(|hash| format!(" {hash}")).unwrap_or_default();
+            let hash = record.hash.map_or_default(|hash| format!(" {hash}"));
             format!("{}{hash}\n{}\n{}", record.topic, record.key, record.value)
         }
         HandlerRequest::Mail(mail) => {
@@ -129,7 +129,7 @@ fn shown(request: HandlerRequest) -> String {
             });
             let server = format!("{}@{}:{}", login.unwrap_or(":".to_owned()), mail.host, mail.port);
             let head = format!("{} -> {}\n{}", mail.from, mail.to.join(", "), mail.subject);
-            let text = mail.text.map(|text| format!("\nplain:\n{text}")).unwrap_or_default();
+            let text = mail.text.map_or_default(|text| format!("\nplain:\n{text}"));
             format!("{server}\n{head}\n{}{text}", mail.html)
         }
         HandlerRequest::Exec { program, arguments, input } => {

@@ -1,6 +1,6 @@
 //! Formats times with Go's layouts.
 
-use jiff::Zoned;
+use jiff::ZonedDateTime;
 use jiff::tz::TimeZone;
 
 /// Elements of Go's layouts with their `strftime` equivalents. An element precedes its prefixes.
@@ -37,8 +37,8 @@ const PARTS: [(&str, &str); 29] = [
 ];
 
 /// Converts nanoseconds since the Unix epoch to a time in `zone`, or in UTC.
-pub(crate) fn zoned(at: i64, zone: Option<&TimeZone>) -> Zoned {
-    model::Time(at).to_timestamp().to_zoned(zone.cloned().unwrap_or(TimeZone::UTC))
+pub(crate) fn zoned(at: i64, zone: Option<&TimeZone>) -> ZonedDateTime {
+    model::Time(at).to_timestamp().to_zoned_datetime(zone.cloned().unwrap_or(TimeZone::UTC))
 }
 
 /// Go's `String`: `2017-07-14 02:40:10.25 +0000 UTC`.
@@ -47,7 +47,7 @@ pub(crate) fn text(at: i64, zone: Option<&TimeZone>) -> String {
 }
 
 /// Go's `Format`. The layout shows how to write the time Mon Jan 2 15:04:05 MST 2006.
-pub(crate) fn format(moment: &Zoned, layout: &str) -> String {
+pub(crate) fn format(moment: &ZonedDateTime, layout: &str) -> String {
     let mut out = String::with_capacity(layout.len() + 8);
     let mut rest = layout;
     while let Some(c) = rest.chars().next() {

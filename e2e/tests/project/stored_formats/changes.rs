@@ -80,7 +80,7 @@ fn drop_new_fields(new: &mut Fields, old: &Fields, all_have_defaults: bool) {
         all_have_defaults || has_option(&field.attrs, "default") || has_option(&field.attrs, "skip")
     };
     // The field that collects unknown keys stays the last one.
-    let rest = old.iter().last().filter(|field| has_option(&field.attrs, "flatten"));
+    let rest = old.iter().next_back().filter(|field| has_option(&field.attrs, "flatten"));
     let known = old.len() - usize::from(rest.is_some());
     let fields = std::mem::take(&mut new.named).into_iter().enumerate();
     let kept = fields.filter(|(index, field)| *index < known || !is_optional(field));

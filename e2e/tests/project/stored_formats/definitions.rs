@@ -61,7 +61,7 @@ impl Definitions {
             Item::Use(item) => self.add_import(module, &[], &item.tree),
             Item::Macro(item) => self.macros.push((module.to_vec(), item.mac)),
             Item::Mod(item) => {
-                let items = item.content.map(|(_, items)| items).unwrap_or_default();
+                let items = item.content.map_or_default(|(_, items)| items);
                 self.add_module(&join(module, &item.ident), items);
             }
             Item::Impl(block) => {

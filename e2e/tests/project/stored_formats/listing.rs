@@ -257,7 +257,7 @@ fn is_called(call: &Macro, name: &str) -> bool {
 }
 
 fn is_of(block: &ItemImpl, name_of_trait: &str) -> bool {
-    let last = block.trait_.as_ref().and_then(|(_, path, _)| path.segments.last());
+    let last = block.trait_.as_ref().and_then(|(path, _)| path.segments.last());
     last.is_some_and(|last| last.ident == name_of_trait)
 }
 

@@ -39,7 +39,7 @@ fn lines(text: &str, error: &Diagnostic) -> Option<String> {
     let line = text.split('\n').nth((error.line as usize).checked_sub(1)?)?;
     let at = line.floor_char_boundary((error.column as usize).saturating_sub(1));
     let advice = if error.syntax_error.is_some() { syntax_advice(&line[at..]) } else { None };
-    let advice = advice.map(|advice| format!(" {advice}")).unwrap_or_default();
+    let advice = advice.map_or_default(|advice| format!(" {advice}"));
     let mut before = visible(&line[..at]);
     let mut after = visible(line[at..].trim_end());
     if before.len() > AROUND {

@@ -123,7 +123,7 @@ fn render(Explanation { task, verdict, series, notes, .. }: &Explanation) -> Str
 
 /// Shows times in the user's zone, with a date unless they are today.
 fn localize(text: &str, now: Time, zone: &TimeZone) -> String {
-    let local = |time: Time| time.to_timestamp().to_zoned(zone.clone());
+    let local = |time: Time| time.to_timestamp().to_zoned_datetime(zone.clone());
     let mut localized = String::new();
     for line in text.lines() {
         for (piece, time) in split_times(line) {

@@ -101,10 +101,10 @@ async fn tasks(call: &Call, client: &Client, patterns: &[&str]) -> CommandResult
         left(if has_health { "  Health" } else { "" }, 0),
     ];
     let row = |Task { id, kind, status, executing, dbrps, usage, health, .. }| {
-        let [cpu, memory, delay] = usage.map(Usage::describe).unwrap_or_default();
+        let [cpu, memory, delay] = usage.map_or_default(Usage::describe);
         // The column on its left is right-aligned, so this one needs its own margin.
         let health = health.filter(|_| has_health);
-        let health = health.map(|health| format!("  {}", health.state.name())).unwrap_or_default();
+        let health = health.map_or_default(|health| format!("  {}", health.state.name()));
         [id, kind, status, executing.to_string(), dbrp::show(&dbrps), cpu, memory, delay, health]
     };
     Ok(call.show_list("tasks", found, columns, row))

@@ -56,10 +56,8 @@ pub(super) fn render_task(task: &Task) -> String {
         names if names.is_empty() => names,
         names => format!("Members: {names}\n"),
     };
-    let memory = task
-        .memory
-        .map(|bytes| format!("Memory: {}\n", model::ByteSize(bytes)))
-        .unwrap_or_default();
+    let memory =
+        task.memory.map_or_default(|bytes| format!("Memory: {}\n", model::ByteSize(bytes)));
     let arrivals = task.arrivals.iter();
     let arrivals: String = arrivals
         .map(|(dbrp, arrival)| format!("Points: {dbrp} {}\n", arrival.describe()))

@@ -63,11 +63,8 @@ async fn handler(call: Call) -> CommandResult {
     let spec = HandlerSpec { topic: topic.to_owned(), ..spec };
     let HandlerSpec { id, kind, matching, .. } = &spec;
     let options = json!(spec.options);
-    let notify = spec
-        .notify
-        .as_ref()
-        .map(|notify| format!("Notify: {}\n", json!(notify)))
-        .unwrap_or_default();
+    let notify =
+        spec.notify.as_ref().map_or_default(|notify| format!("Notify: {}\n", json!(notify)));
     Ok(call.show(&spec, || {
         format!("ID: {id}\nTopic: {topic}\nKind: {kind}\nMatch: {matching}\nOptions: {options}\n{notify}")
     }))

@@ -60,7 +60,7 @@ fn general(call: &Call, statistics: Statistics) -> Output {
 fn ingress(call: &Call, statistics: Statistics) -> Output {
     let tag = |set: &StatisticsSet, name: &str| set.tags.get(name).cloned().unwrap_or_default();
     let row = |set: &StatisticsSet| {
-        let points = set.values.get("points_received").map(ToString::to_string).unwrap_or_default();
+        let points = set.values.get("points_received").map_or_default(ToString::to_string);
         [tag(set, "database"), tag(set, "retention_policy"), tag(set, "measurement"), points]
     };
     let mut sets: Vec<StatisticsSet> = statistics.kapacitor.into_values().collect();

@@ -251,7 +251,7 @@ impl Dedup {
         }
         let queue = self.queues.get(&probe.queue);
         let first = outage.line.values().next().map(|id| &self.queues[id]);
-        let order = queue.or(first).map(|queue| queue.order(cluster)).unwrap_or_default();
+        let order = queue.or(first).map_or_default(|queue| queue.order(cluster));
         self.note_probe(&handler, probe.queue, from, &order);
     }
 

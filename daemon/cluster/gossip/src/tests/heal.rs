@@ -15,9 +15,7 @@ use crate::{Location, Status};
 fn heal_after_split(seed: u64, members: usize) -> Option<Duration> {
     let mut world = World::formed(seed, members, |_| {});
     assert!(world.agrees(), "seed {seed}");
-    for index in 0..members / 2 {
-        world.sides[index] = 1;
-    }
+    world.sides[..members / 2].fill(1);
     world.run(secs(60));
     assert!(!world.agrees());
     world.sides.fill(0);
@@ -44,9 +42,7 @@ fn ten_members_heal_within_twelve_seconds() {
 fn halves_that_meet_know_at_once_what_the_other_has_changed() {
     for seed in 0..10 {
         let mut world = World::formed(seed, 6, |_| {});
-        for index in 0..3 {
-            world.sides[index] = 1;
-        }
+        world.sides[..3].fill(1);
         (0..3).for_each(|at| world.remove(at, 5));
         world.run(secs(30));
         world.sides.fill(0);

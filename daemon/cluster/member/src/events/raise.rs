@@ -154,7 +154,7 @@ impl Events {
     pub(super) fn collect(&mut self, mut event: Event) -> Arc<Event> {
         if self.states.supersedes(&event) {
             let known = self.states.topics().level_of(&event.topic, &event.body.id);
-            event.previous = known.map(|(level, _)| level).unwrap_or_default();
+            event.previous = known.map_or_default(|(level, _)| level);
             return Arc::new(event);
         }
         let collected = self.states.collect(event);

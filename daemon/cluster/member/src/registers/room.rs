@@ -142,6 +142,6 @@ impl Registers {
     /// The room that a key takes now.
     fn usage(&self, key: &RegisterKey) -> Usage {
         let counted = self.slots.get(key).filter(|slot| slot.age != Age::Archived);
-        counted.map(|slot| Usage::of(key, slot.state.value.as_ref())).unwrap_or_default()
+        counted.map_or_default(|slot| Usage::of(key, slot.state.value.as_ref()))
     }
 }

@@ -119,7 +119,9 @@ fn a_pager_gets_the_end_of_each_incident_whatever_its_match_says() {
             let mut world = World::cluster(members);
             define(&mut world, 0, "h", handler);
             world.run(15 * SECOND);
-            levels.iter().for_each(|level| raise(&mut world, "x", *level));
+            for level in levels {
+                raise(&mut world, "x", *level);
+            }
             world.run(MINUTE);
             let sent: Vec<_> = requests(&mut world).iter().map(|sent| sent.2.name()).collect();
             assert_eq!(sent.join(" "), expect, "{handler}, {levels:?}, {members} members");
@@ -208,9 +210,12 @@ fn an_old_receiver_that_is_gone_gets_one_attempt_and_delays_nothing() {
     for (members, feature) in [(1, ""), (3, ""), (1, " notify"), (3, " notify")] {
         let mut world = firing(members, &format!("post a{feature}"), Critical);
         let mut is_first = true;
-        world.respond = Some(Box::new(move |_, _, _| match std::mem::take(&mut is_first) {
-            true => Outcome::Failed { retryable: true, text: "no route".into() },
-            false => Outcome::Delivered,
+        world.respond = Some(Box::new(move |_, _, _| {
+            if std::mem::take(&mut is_first) {
+                Outcome::Failed { retryable: true, text: "no route".into() }
+            } else {
+                Outcome::Delivered
+            }
         }));
         define(&mut world, 0, "h", &format!("post b{feature}"));
         world.run(SECOND);

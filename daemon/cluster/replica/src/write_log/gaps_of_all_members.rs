@@ -222,7 +222,7 @@ impl Rhythm {
             self.silences.insert(place, silence);
             self.silences.truncate(Self::MAX_SILENCES);
         }
-        self.usual = self.silences.get(1).map(length).unwrap_or_default();
+        self.usual = self.silences.get(1).map_or_default(length);
     }
 }
 

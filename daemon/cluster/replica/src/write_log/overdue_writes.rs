@@ -25,7 +25,7 @@ struct Known {
     /// See [`WriteKind::Gap`].
     is_gap: bool,
     /// Its places in the logs of other members.
-    places: SmallVec<[LogPosition; 2]>,
+    places: SmallVec<LogPosition, 2>,
 }
 
 /// A write that this member should have got.

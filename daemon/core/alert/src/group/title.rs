@@ -34,7 +34,7 @@ impl GroupedAlert {
             notes.push("recovering".to_owned());
         }
         if let Some(time) = self.text_from {
-            let time = time.to_timestamp().to_zoned(zone.clone());
+            let time = time.to_timestamp().to_zoned_datetime(zone.clone());
             notes.push(time.strftime("as of %a %H:%M %Z").to_string());
         }
         if let Some(name) = &self.acknowledged_by {

@@ -14,7 +14,7 @@ mod waiting;
 use std::collections::{BTreeMap, VecDeque};
 
 use model::{Batch, Duration, Group, Str, Time};
-use smallvec::{SmallVec, smallvec};
+use smallvec::SmallVec;
 use tick::{ArgType, Signature};
 
 use self::barriers::Barriers;
@@ -134,7 +134,7 @@ codec!(Arrival { time, input, group, message });
 /// Messages that belong together, by input.
 #[derive(Clone)]
 struct Set {
-    slots: SmallVec<[Option<Message>; 2]>,
+    slots: SmallVec<Option<Message>, 2>,
 }
 
 codec!(Set { slots });
@@ -150,7 +150,7 @@ impl Set {
 struct TimeSlot {
     sets: VecDeque<Set>,
     /// By input: how many sets, from the front, have its message.
-    filled: SmallVec<[usize; 2]>,
+    filled: SmallVec<usize, 2>,
 }
 
 codec!(TimeSlot { sets, filled });
@@ -160,7 +160,7 @@ codec!(TimeSlot { sets, filled });
 struct Pending {
     times: BTreeMap<Time, TimeSlot>,
     /// By input: the time of its last message. It can move backwards.
-    heads: SmallVec<[Option<Time>; 2]>,
+    heads: SmallVec<Option<Time>, 2>,
     /// The time of the last set that was emitted.
     emitted: Option<Time>,
 }
@@ -169,15 +169,15 @@ codec!(Pending { times, heads, emitted });
 
 impl Pending {
     fn new(inputs: usize) -> Self {
-        Self { times: BTreeMap::new(), heads: smallvec![None; inputs], emitted: None }
+        Self { times: BTreeMap::new(), heads: smallvec::from_elem(None, inputs), emitted: None }
     }
 
     fn insert(&mut self, time: Time, input: usize, message: Message) {
         let inputs = self.heads.len();
-        let empty = || TimeSlot { sets: VecDeque::new(), filled: smallvec![0; inputs] };
+        let empty = || TimeSlot { sets: VecDeque::new(), filled: smallvec::from_elem(0, inputs) };
         let TimeSlot { sets, filled } = self.times.entry(time).or_insert_with(empty);
         if filled[input] == sets.len() {
-            sets.push_back(Set { slots: smallvec![None; inputs] });
+            sets.push_back(Set { slots: smallvec::from_elem(None, inputs) });
         }
         sets[filled[input]].slots[input] = Some(message);
         filled[input] += 1;

@@ -216,7 +216,7 @@ impl<H: Held> TimeWindow<H> {
         let window = &self.window;
         let readings = &self.readings;
         let empty = || Buffer {
-            name: point.map(|point| point.name.clone()).unwrap_or_default(),
+            name: point.map_or_default(|point| point.name.clone()),
             next: window.first_emission(time),
             points: H::default(),
         };

@@ -24,12 +24,15 @@ pub(super) trait Times:
 
 impl<T: DoubleEndedIterator<Item = Time> + ExactSizeIterator + Clone> Times for T {}
 
+/// The number of points that [`InOrder`] keeps without an allocation.
+const INLINE: usize = 4;
+
 /// The points that were the newest of their series when they came, oldest first.
 ///
 /// That is true of nearly all points, so each takes only 8 bytes: its time in ticks, which wrap
 /// around, and half of its fingerprint. With the default interval and lateness, all fit inline.
 #[derive(Clone, Default)]
-pub(super) struct InOrder(SmallVec<[(u32, u32); 4]>);
+pub(super) struct InOrder(SmallVec<(u32, u32), INLINE>);
 
 /// A tick is about a millisecond.
 const TICK_BITS: u32 = 20;
@@ -78,7 +81,7 @@ impl InOrder {
 
     pub(super) fn forget_before(&mut self, oldest: Time, newest: Time) {
         self.0.drain(..self.count_before(oldest, newest));
-        if self.0.len() <= self.0.inline_size() {
+        if self.0.len() <= INLINE {
             self.0.shrink_to_fit();
         }
     }

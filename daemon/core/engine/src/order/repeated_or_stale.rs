@@ -298,7 +298,7 @@ impl Series {
 
     /// The points that the series has kept.
     pub(super) fn into_kept(self) -> Vec<Held> {
-        self.disorder.and_then(|disorder| disorder.lag).map(|lag| lag.kept).unwrap_or_default()
+        self.disorder.and_then(|disorder| disorder.lag).map_or_default(|lag| lag.kept)
     }
 
     /// The place for a point that was just admitted, if the series may begin anew with it.

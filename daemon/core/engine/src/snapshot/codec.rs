@@ -97,8 +97,7 @@ impl<'w> Encoder<'w> {
     }
 
     pub(crate) fn plain(&mut self, value: &(impl Serialize + ?Sized)) {
-        let bytes = postcard::to_extend(value, std::mem::take(&mut self.bytes));
-        self.bytes = bytes.expect("state is plain data of known length");
+        postcard::to_extend(value, &mut self.bytes).expect("state is plain data of known length");
         if self.bytes.len() >= PART_BYTES {
             self.flush();
         }
@@ -358,10 +357,10 @@ macro_rules! list_codec {
 }
 list_codec!(Vec<T>, Vec::capacity);
 list_codec!(VecDeque<T>, VecDeque::capacity);
-list_codec!(SmallVec<[T; 1]>, spilled_capacity);
-list_codec!(SmallVec<[T; 2]>, spilled_capacity);
+list_codec!(SmallVec<T, 1>, spilled_capacity);
+list_codec!(SmallVec<T, 2>, spilled_capacity);
 
-fn spilled_capacity<A: smallvec::Array>(list: &SmallVec<A>) -> usize {
+fn spilled_capacity<T, const N: usize>(list: &SmallVec<T, N>) -> usize {
     if list.spilled() { list.capacity() } else { 0 }
 }
 

@@ -45,7 +45,7 @@ impl Versions {
 
     /// The encoding, followed by its length.
     pub(super) fn to_bytes(&self) -> Vec<u8> {
-        let mut bytes = postcard::to_extend(self, Vec::new()).expect("a map has a known length");
+        let mut bytes = postcard::to_vec(self).expect("a map has a known length");
         let length = u16::try_from(bytes.len()).expect("there are few parts");
         bytes.extend(length.to_le_bytes());
         bytes

@@ -79,6 +79,6 @@ impl Task {
 
     /// The records of all nodes, in order of id. It is empty without [`Task::start_trace`].
     pub fn into_trace(self) -> Vec<NodeTrace> {
-        self.graph.context.trace.map(|trace| trace.nodes).unwrap_or_default()
+        self.graph.context.trace.map_or_default(|trace| trace.nodes)
     }
 }

@@ -225,7 +225,7 @@ fn a_backlog_ends_only_an_alert_from_before_the_outage() {
         for second in 0..8 {
             let now = Time(at(second).0 + 5);
             bench.write(if matches!(second, 0 | 7) { &[A] } else { &[] });
-            bench.task.handle_outage(now, Some(&outage).filter(|_| second > 0), false);
+            bench.task.handle_outage(now, (second > 0).then_some(&outage), false);
             bench.task.handle_timeout(now, if second == 7 { &synced } else { &Nowhere });
             bench.drain();
         }
@@ -243,7 +243,7 @@ fn points_end_the_hold_of_a_deadman_unless_only_some_measurements_are_unreadable
         for second in 0..9 {
             let now = Time(second * 1_000_000_000 + 5);
             bench.write(if second == 1 { &[A, B] } else { &[B] });
-            bench.task.handle_outage(now, Some(&outage).filter(|_| second > 1), false);
+            bench.task.handle_outage(now, (second > 1).then_some(&outage), false);
             bench.task.handle_timeout(now, &Nowhere);
             bench.drain();
         }

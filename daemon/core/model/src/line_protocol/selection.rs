@@ -161,7 +161,7 @@ mod tests {
         (name, host, fields, time).prop_map(|(name, host, fields, time)| {
             let texts: Vec<String> =
                 fields.iter().map(|(name, n)| format!("{name}={n}i")).collect();
-            let text = time.map(|time| format!(" {time}")).unwrap_or_default();
+            let text = time.map_or_default(|time| format!(" {time}"));
             let point = Point {
                 database: "plant".into(),
                 retention_policy: "raw".into(),

@@ -56,8 +56,8 @@ fn ranges_of_protocol_versions_overlap_if_they_share_one() {
 fn a_length_of_any_size_comes_before_the_content_of_a_variant() {
     for count in [0, 120, 125, 126, 127, 128, 16_381, 16_382, 3_000_000] {
         let text = "x".repeat(count);
-        let content = postcard::to_allocvec(&text).expect("plain data");
-        let expected = postcard::to_allocvec(&(1u8, content)).expect("plain data");
+        let content = postcard::to_vec(&text).expect("plain data");
+        let expected = postcard::to_vec(&(1u8, content)).expect("plain data");
         assert!(encode(&Err::<(), _>(text)) == expected, "{count}");
     }
 }
@@ -66,7 +66,7 @@ fn a_length_of_any_size_comes_before_the_content_of_a_variant() {
 fn tuples_of_plain_values_are_postcard() {
     let tuple =
         (u128::MAX, i128::MIN, -1.5, true, '€', "text", Some(7u8), [1u64, 300], vec![-1i64]);
-    assert_eq!(encode(&tuple), postcard::to_allocvec(&tuple).expect("plain data"));
+    assert_eq!(encode(&tuple), postcard::to_vec(&tuple).expect("plain data"));
 }
 
 #[test]
@@ -93,7 +93,7 @@ proptest! {
 
 /// Reads `count` elements of one zero byte each.
 fn zeros<'de, T: Deserialize<'de>>(bytes: &'de mut Vec<u8>, count: usize) -> bool {
-    *bytes = postcard::to_allocvec(&count).expect("plain data");
+    *bytes = postcard::to_vec(&count).expect("plain data");
     bytes.resize(bytes.len() + count, 0);
     decode::<T>(bytes).is_ok()
 }
@@ -112,7 +112,7 @@ fn a_list_is_read_as_far_as_its_bytes_pay_for_its_elements() {
 #[test]
 fn a_length_without_elements_is_rejected() {
     for length in [1usize, 1000, usize::MAX] {
-        let bytes = postcard::to_allocvec(&length).expect("plain data");
+        let bytes = postcard::to_vec(&length).expect("plain data");
         assert!(decode::<Vec<u64>>(&bytes).is_err());
         assert!(decode::<Str>(&bytes).is_err());
     }

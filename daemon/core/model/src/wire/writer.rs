@@ -1,10 +1,12 @@
 //! The serializer. It writes postcard, and puts a length before each struct and each variant's
 //! content.
 
-use postcard::Error;
-use postcard::ser_flavors::Flavor;
-use serde::ser::{self, Impossible, Serialize, Serializer};
+use std::convert::Infallible;
 
+use postcard::ser_flavors::Flavor;
+use serde::ser::{self, Error as _, Impossible, Serialize, Serializer};
+
+type Error = postcard::SerializerError<Infallible, Infallible>;
 type Written = Result<(), Error>;
 
 /// The initial size of the buffer in bytes. Most messages fit, so it rarely grows.
@@ -47,14 +49,16 @@ struct Append<'a>(&'a mut Vec<u8>);
 
 impl Flavor for Append<'_> {
     type Output = ();
+    type PushError = Infallible;
+    type FinalizeError = Infallible;
 
     #[inline]
-    fn try_push(&mut self, byte: u8) -> Written {
+    fn try_push(&mut self, byte: u8) -> Result<(), Infallible> {
         self.0.push(byte);
         Ok(())
     }
 
-    fn finalize(self) -> Written {
+    fn finalize(self) -> Result<(), Infallible> {
         Ok(())
     }
 }
@@ -67,6 +71,7 @@ pub(super) struct Block<'a> {
 }
 
 impl Block<'_> {
+    #[expect(clippy::unnecessary_wraps, reason = "it is the last step of serde's methods")]
     fn close(self) -> Written {
         let bytes = &mut self.writer.bytes;
         #[cfg(debug_assertions)]
@@ -75,7 +80,7 @@ impl Block<'_> {
             length @ ..0x80 => bytes[self.start] = length as u8,
             length => {
                 let mut buffer = [0; 10];
-                let length = postcard::to_slice(&length, &mut buffer)?;
+                let length = postcard::to_slice(&length, &mut buffer).expect("any length fits");
                 bytes.splice(self.start..=self.start, length.iter().copied());
             }
         }
@@ -140,7 +145,7 @@ impl<'a> Serializer for &'a mut Writer {
     }
 
     fn serialize_seq(self, count: Option<usize>) -> Result<Self, Error> {
-        self.number(count.ok_or(Error::SerializeSeqLengthUnknown)?)?;
+        self.number(count.ok_or(Error::SeqLengthUnknown)?)?;
         Ok(self)
     }
 
@@ -193,7 +198,7 @@ impl<'a> Serializer for &'a mut Writer {
     }
 
     fn serialize_map(self, _: Option<usize>) -> Result<Self::SerializeMap, Error> {
-        Err(Error::WontImplement)
+        Err(Error::custom("maps are not supported"))
     }
 
     fn is_human_readable(&self) -> bool {
@@ -238,7 +243,7 @@ macro_rules! named_fields {
 
             // A reader would take the next field for the one that was left out.
             fn skip_field(&mut self, _: &str) -> Written {
-                Err(Error::WontImplement)
+                Err(Error::custom("fields can't be skipped"))
             }
 
             fn end(self) -> Written {

@@ -300,7 +300,7 @@ fn report(now: Time, group: &Group, lines: &[Line], keeps_tags: bool) -> Report 
         key: group.key.clone(),
         at,
         alerts,
-        senders: previous.map(|report| report.senders.clone()).unwrap_or_default(),
+        senders: previous.map_or_default(|report| report.senders.clone()),
         is_uncertain: false,
     }
 }
@@ -342,5 +342,5 @@ fn duration(now: Time, content: &AlertGroup) -> Duration {
     let timed = bodies.filter(|body| body.level != Level::Ok || body.duration.0 > 0);
     let start = timed.clone().map(|body| body.time.minus(body.duration)).min();
     let end = timed.map(|body| if body.level == Level::Ok { body.time } else { now }).max();
-    start.zip(end).map(|(start, end)| end.since(start)).unwrap_or_default()
+    start.zip(end).map_or_default(|(start, end)| end.since(start))
 }

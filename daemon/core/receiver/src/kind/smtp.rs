@@ -176,7 +176,7 @@ fn page(c: &Context<'_>, layout: &Layout) -> String {
     let title = escape_html(&layout.title);
     let paragraph =
         |text: &str| format!(r#"<p style="white-space:pre-line">{}</p>"#, escape_html(text));
-    let text = layout.text.as_deref().map(paragraph).unwrap_or_default();
+    let text = layout.text.as_deref().map_or_default(paragraph);
     let more = (layout.more > 0).then(|| format!("and {} more", layout.more));
     let items = layout.alerts.iter().map(|alert| Markup::HTML.write(alert)).chain(more);
     let items: String =
@@ -252,7 +252,7 @@ mod tests {
         for (to, wrong) in [("bob", "bob"), ("a@x, bob@", "bob@"), ("a@x,b@x", ""), ("", "")] {
             let options = json!({"to": ["c@x", to]});
             let parsed = Action::parse("smtp", options.as_object().expect("a map"));
-            let error = parsed.err().map(|error| error.to_string()).unwrap_or_default();
+            let error = parsed.err().map_or_default(|error| error.to_string());
             assert!(error.ends_with(&format!("{wrong:?}")) || wrong.is_empty(), "{to}: {error}");
             assert_eq!(error.is_empty(), wrong.is_empty(), "{to}: {error}");
         }

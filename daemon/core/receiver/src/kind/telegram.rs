@@ -110,7 +110,7 @@ fn refusal(service: &str, status: u16, body: &str) -> String {
     };
     // A group gets another id when it becomes a supergroup.
     let new_id = answer["parameters"]["migrate_to_chat_id"].as_i64();
-    let remedy = new_id.map(|id| format!("; set chat-id to {id}")).unwrap_or_default();
+    let remedy = new_id.map_or_default(|id| format!("; set chat-id to {id}"));
     format!("sendMessage error ({}) description: {text}{remedy}", answer["error_code"])
 }
 

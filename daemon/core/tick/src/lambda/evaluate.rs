@@ -130,7 +130,7 @@ impl<S: Scope> Evaluation<'_, S> {
         nodes: &[Node],
         source: &[String],
     ) -> Result<LValue, EvalError> {
-        let mut args = SmallVec::<[LValue; MAX_ARGS]>::new();
+        let mut args = SmallVec::<LValue, MAX_ARGS>::new();
         let is_choice = matches!(function.body, Body::Choice);
         for (i, node) in nodes.iter().enumerate() {
             let value = match self.eval(node) {

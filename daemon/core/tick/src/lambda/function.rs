@@ -72,7 +72,7 @@ pub(super) fn resolve(call: &Call, extra: &[(&str, LKind)]) -> Result<&'static F
             return Err(format!("undefined function: {name:?} ({advice})"));
         }
         let near = model::nearest(name, extra.into_iter().chain(all().map(|known| known.name)));
-        let hint = near.map(|near| format!(", did you mean {near:?}?")).unwrap_or_default();
+        let hint = near.map_or_default(|near| format!(", did you mean {near:?}?"));
         return Err(format!("undefined function: {name:?}{hint}"));
     };
     rate::check_argument(call)?;

@@ -77,7 +77,7 @@ pub(super) fn kind_of(node: &Node, scope: &impl Scope) -> Result<LKind, EvalErro
         Node::Minus(inner) | Node::Nested { root: inner, .. } => kind_of(inner, scope),
         Node::Binary { op, left, right, .. } => binary(*op, [left, right], scope),
         Node::Call { function, args, source } => {
-            let mut kinds = SmallVec::<[LKind; MAX_ARGS]>::new();
+            let mut kinds = SmallVec::<LKind, MAX_ARGS>::new();
             let is_choice = matches!(function.body, Body::Choice);
             for (i, arg) in args.iter().enumerate() {
                 kinds.push(match kind_of(arg, scope) {

@@ -220,7 +220,7 @@ fn sources(inquiry: &Inquiry<'_>) -> Vec<(Measurements, Arc<Client>)> {
 async fn tag_values(inquiry: &Inquiry<'_>) -> Result<TagValues, influx::Error> {
     let mut known = TagValues::new();
     for (Measurements { dbrp, name }, client) in sources(inquiry) {
-        let from = name.map(|name| format!(" FROM {}", ident(&name))).unwrap_or_default();
+        let from = name.map_or_default(|name| format!(" FROM {}", ident(&name)));
         let scope = format!("ON {}{from}", ident(&dbrp.db));
         for tag in client.names(&format!("SHOW TAG KEYS {scope}")).await? {
             let values = known.entry(tag.clone()).or_default();

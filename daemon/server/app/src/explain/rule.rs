@@ -194,7 +194,7 @@ impl<'a, 'b> Walk<'a, 'b> {
 
     fn state_step(&mut self, node: &PathNode, state: &GroupState) {
         let upcoming = |what: &str, at: Option<Time>| {
-            at.map(|at| format!("; {what} at {}", time(at))).unwrap_or_default()
+            at.map_or_default(|at| format!("; {what} at {}", time(at)))
         };
         let result = match *state {
             GroupState::TimeWindow { points, next, full_at, .. } => {

@@ -146,5 +146,5 @@ fn parse(script: &str) -> TaskResult<(Program, TaskType)> {
 
 /// Returns the `dbrp` statements of a script, or none if it does not parse.
 pub fn declared_dbrps(script: &str) -> Vec<Dbrp> {
-    tick::parse(script).map(|program| program.dbrps()).unwrap_or_default()
+    tick::parse(script).map_or_default(|program| program.dbrps())
 }

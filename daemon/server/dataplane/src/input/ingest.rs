@@ -391,7 +391,7 @@ impl Ingest {
         let each = POINT_BYTES.max(bytes / points.len().max(1));
         let routes = self.routes.read();
         let matches = routes.index.matches(&dbrp.db, &dbrp.rp);
-        let shares = matches.map(|matches| matches.share(points)).unwrap_or_default();
+        let shares = matches.map_or_default(|matches| matches.share(points));
         let _order = self.order.lock();
         let now = clock::elapsed();
         let write = add_to_log(&mut self.write_log.write(), clock::instant());

@@ -15,7 +15,6 @@ use anyhow::Context as _;
 use parking_lot::Mutex;
 use rpc::Call;
 use rustls::ServerConfig;
-use rustls::crypto::ring;
 use rustls::server::danger::ClientCertVerifier;
 use rustls_pki_types::{CertificateDer, UnixTime};
 use tokio::io::{AsyncRead, AsyncWrite};
@@ -126,7 +125,7 @@ pub fn http_server(config: &Config) -> anyhow::Result<Option<Acceptor>> {
         (_, TlsVersion::V1_2) => &[&rustls::version::TLS12],
         _ => rustls::ALL_VERSIONS,
     };
-    let mut server = ServerConfig::builder_with_provider(Arc::new(ring::default_provider()))
+    let mut server = ServerConfig::builder_with_provider(Arc::new(connect::crypto_provider()))
         .with_protocol_versions(versions)
         .context("[tls]")?
         .with_no_client_auth()

@@ -110,7 +110,7 @@ impl Reader<'_> {
                 self.entry(&scope, (key, value), &mut top);
             } else if !unsupported::IGNORED.contains(&name) {
                 let near = model::nearest(name, sections().skip(1).map(|section| section.name));
-                let hint = near.map(|near| format!("; did you mean [{near}]?")).unwrap_or_default();
+                let hint = near.map_or_default(|near| format!("; did you mean [{near}]?"));
                 self.report(key, &format!("[{name}]"), format!("unknown section{hint}"));
             }
         }

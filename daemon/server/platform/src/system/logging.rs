@@ -316,7 +316,7 @@ fn log_panic(info: &std::panic::PanicHookInfo<'_>) {
         return;
     }
     let text = info.payload_as_str().unwrap_or("no message");
-    let place = info.location().map(ToString::to_string).unwrap_or_default();
+    let place = info.location().map_or_default(ToString::to_string);
     tracing::error!(target: "panic", thread = thread.name().unwrap_or("?"), place, "panic: {text}");
 }
 

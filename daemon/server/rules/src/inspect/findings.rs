@@ -108,7 +108,7 @@ pub fn examine(
     let mut found: Vec<Finding> = undeclared.into_iter().map(unused).collect();
     let reads = checked.plan.measurements();
     found.extend(reads.iter().filter_map(|read| excluded(read, &task.dbrps)));
-    let missing = inventory.map(|all| missing(&task.dbrps, &reads, all)).unwrap_or_default();
+    let missing = inventory.map_or_default(|all| missing(&task.dbrps, &reads, all));
     let missing = missing.into_iter().filter(|(data, _)| !has_own_source(tasks, *data));
     found.extend(missing.map(|(_, finding)| finding));
     found.extend(inventory.iter().flat_map(|all| missing_keys(&checked.plan, &task.dbrps, all)));

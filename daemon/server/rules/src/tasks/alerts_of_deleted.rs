@@ -40,7 +40,7 @@ impl Tasks {
             }
             self.runner.member.tell(Input::EndAlerts(Ending {
                 alerts: alerts.into_iter().map(|alert| (alert.topic, alert.id)).collect(),
-                inline: old.map(|task| self.inline_handlers(&task)).unwrap_or_default(),
+                inline: old.map_or_default(|task| self.inline_handlers(&task)),
                 reason: format!("the task {id} was deleted"),
             }));
         }
@@ -72,7 +72,7 @@ impl Tasks {
         let built = self.runner.build(task).inspect_err(|error| {
             tracing::error!(service = "tasks", task = %task.id, %error, "failed to send recoveries to the handlers in a script");
         });
-        built.map(|(built, _)| inline_handlers(&built, task)).unwrap_or_default()
+        built.map_or_default(|(built, _)| inline_handlers(&built, task))
     }
 
     /// The firing alerts of a task, one for each of their topics.

@@ -48,7 +48,7 @@ impl Tasks {
         let _starting_all = self.booting.add();
         self.finish_deletions().await;
         for task in self.enabled().filter(|task| task.script.contains("influxDBOut")) {
-            let outputs = self.runner.plan(&task).map(|plan| plan.outputs()).unwrap_or_default();
+            let outputs = self.runner.plan(&task).map_or_default(|plan| plan.outputs());
             self.runner
                 .outputs
                 .lock()

@@ -203,7 +203,7 @@ impl Tasks {
                         self.definitions.lock().replaced.insert(old.id.clone(), old);
                     }
                     let tasks = &mut self.definitions.lock().tasks;
-                    let state = tasks.remove(&task.id).map(|(_, state)| state).unwrap_or_default();
+                    let state = tasks.remove(&task.id).map_or_default(|(_, state)| state);
                     tasks.insert(task.id.clone(), (task.into(), state));
                 }
                 Edit::DeleteTask(id) => {

@@ -61,7 +61,7 @@ impl Tasks {
         let now = clock::now();
         let error = panic.to_string();
         let known = self.task(&id).and_then(|(_, state)| state.crashes);
-        let mut crashes = known.map(|known| known.crashes).unwrap_or_default();
+        let mut crashes = known.map_or_default(|known| known.crashes);
         crashes.add(now);
         let backoff = backoff_after(crashes.count(now));
         tracing::error!(service = "tasks", task = %id, error, ?backoff, "the task crashed");

@@ -66,7 +66,7 @@ impl Tasks {
             state.bytes = 0;
             state.executing = started.is_ok() && runs_here;
             state.is_elsewhere = started.is_ok() && !runs_here;
-            state.error = started.as_ref().err().map(ToString::to_string).unwrap_or_default();
+            state.error = started.as_ref().err().map_or_default(ToString::to_string);
         });
         started
     }

@@ -52,7 +52,7 @@ pub(crate) async fn section(State(app): State<Arc<App>>, Path(path): Path<String
         let unknown = || ApiError::missing(format!("unknown section: {path}"));
         return Ok(compact(&show_section(&app, find(&path).ok_or_else(unknown)?)));
     };
-    let elements = find(name).map(|section| elements(&app, section)).unwrap_or_default();
+    let elements = find(name).map_or_default(|section| elements(&app, section));
     let unknown = || ApiError::missing(format!("unknown section/element: {path}"));
     let (_, element) = elements.into_iter().find(|(other, _)| other == id).ok_or_else(unknown)?;
     Ok(compact(&element))

@@ -42,7 +42,7 @@ impl ExternalPath {
             return Target::Unchanged;
         }
 
-        let query = || uri.query().map(|query| format!("?{query}")).unwrap_or_default();
+        let query = || uri.query().map_or_default(|query| format!("?{query}"));
         match path.strip_prefix(prefix) {
             Some("") => Target::Redirect(format!("{prefix}/{}", query())),
             Some(rest) if rest.starts_with('/') => {

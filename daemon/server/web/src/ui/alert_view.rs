@@ -12,7 +12,7 @@ use app::App;
 use axum::Extension;
 use axum::response::Redirect;
 use dataplane::definition::TaskDefinition;
-use maud::{Markup, html};
+use maud::{Html, html};
 use model::Time;
 use notify::{Acknowledgement, AlertRecord};
 use platform::access::auth::permissions::{Caller, Identity, Needs};
@@ -149,7 +149,7 @@ fn last_day(story: &Story, task: Option<&TaskDefinition>) -> Option<Vec<(Time, L
     Some(changes)
 }
 
-fn heading(app: &App, story: &Story, offers_explain: bool, token: &Markup) -> Markup {
+fn heading(app: &App, story: &Story, offers_explain: bool, token: &Html) -> Html {
     let Story { alert, now, is_firing, .. } = story;
     let active = story.present.silences.iter().filter(|silence| silence.is_active(*now));
     let silence = active
@@ -206,7 +206,7 @@ fn heading(app: &App, story: &Story, offers_explain: bool, token: &Markup) -> Ma
 }
 
 /// The level, and for how long the incident has lasted.
-fn state(Story { alert, incident, now, is_firing, is_inhibited, .. }: &Story) -> Markup {
+fn state(Story { alert, incident, now, is_firing, is_inhibited, .. }: &Story) -> Html {
     let age = period(now.since(alert.since));
     html! {
         @if *is_firing {
@@ -239,7 +239,7 @@ fn explain_address(story: &Story) -> String {
     address("explain", [("task", &**task), ("alert", id), ("at", &time.to_string())])
 }
 
-fn acknowledge_form(alert: &CurrentAlert, is_acknowledged: bool, token: &Markup) -> Markup {
+fn acknowledge_form(alert: &CurrentAlert, is_acknowledged: bool, token: &Html) -> Html {
     html! {
         form #acknowledge method="post" action="acknowledge" {
             (token)
@@ -255,7 +255,7 @@ fn acknowledge_form(alert: &CurrentAlert, is_acknowledged: bool, token: &Markup)
     }
 }
 
-fn end_form(alert: &CurrentAlert, token: &Markup) -> Markup {
+fn end_form(alert: &CurrentAlert, token: &Html) -> Html {
     html! {
         form #end method="post" action="end-alert" {
             p .meta {
@@ -270,7 +270,7 @@ fn end_form(alert: &CurrentAlert, token: &Markup) -> Markup {
     }
 }
 
-fn about(story: &Story, shows_fields: bool) -> Markup {
+fn about(story: &Story, shows_fields: bool) -> Html {
     let Story { alert, incident, is_firing, .. } = story;
     let origin = &alert.origin;
     // The details and the annotations are those of the alert's last event.

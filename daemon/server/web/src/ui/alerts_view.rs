@@ -7,7 +7,7 @@ use app::status::alerts::{AlertSnapshot, ListedAlert, Selection};
 use app::status::problems::{ClusterProblem, Idle, Problems};
 use axum::Extension;
 use client::alerts::AlertState;
-use maud::{Markup, html};
+use maud::{Html, html};
 use model::Time;
 use notify::Selector;
 use platform::access::auth::permissions::Caller;
@@ -62,8 +62,8 @@ fn render(
     filter: &AlertFilter,
     selection: &Selection,
     params: &Params,
-    token: &Markup,
-) -> (String, Markup) {
+    token: &Html,
+) -> (String, Html) {
     let now = snapshot.now;
     let all = snapshot.listed(&Selection::default());
     let firing: Vec<_> = all.iter().copied().filter(ListedAlert::is_active).collect();
@@ -134,7 +134,7 @@ fn headline(firing: &[ListedAlert<'_>], problems: usize, idle: Option<Idle>) -> 
 }
 
 /// The line below the headline. It does not depend on the filter.
-fn explanation(firing: &[ListedAlert<'_>], silenced: usize) -> Markup {
+fn explanation(firing: &[ListedAlert<'_>], silenced: usize) -> Html {
     let groups = Grouping::best(firing, &TagCounts::from_alerts(firing)).apply(firing);
     let is_flood = |group: &&ListedGroup<'_>| group.alerts.len() >= FLOOD.max(firing.len() / 2 + 1);
     let flood =
@@ -152,7 +152,7 @@ fn explanation(firing: &[ListedAlert<'_>], silenced: usize) -> Markup {
 
 /// The list of problems. It is short until it is opened, so that the alerts stay on the first
 /// screen.
-fn problem_list(problems: &[ClusterProblem], now: Time) -> Markup {
+fn problem_list(problems: &[ClusterProblem], now: Time) -> Html {
     html! {
         details #problems .notice .warning {
             summary {
@@ -190,7 +190,7 @@ fn controls(
     matching: &[ListedAlert<'_>],
     tags: &TagCounts<'_>,
     best: Grouping<'_>,
-) -> Markup {
+) -> Html {
     let chosen = filter.group.strip_prefix("tag:");
     let names = tags.most_frequent().into_iter().map(|(name, ..)| name).take(MAX_CHOICES);
     let mut names: Vec<&str> = names.filter(|name| name.len() <= NAME).chain(chosen).collect();
@@ -223,7 +223,7 @@ fn controls(
 
 /// Links to the levels and states that have alerts. Pending alerts are only read when they are
 /// shown, so their link is always there.
-fn chips(filter: &AlertFilter, matching: &[ListedAlert<'_>]) -> Markup {
+fn chips(filter: &AlertFilter, matching: &[ListedAlert<'_>]) -> Html {
     let with = |level, state| {
         let selector = Selector { level, ..filter.selector.clone() };
         AlertFilter { selector, state, ..filter.clone() }
@@ -263,7 +263,7 @@ fn chip_name(filter: &AlertFilter) -> &'static str {
 }
 
 /// The patterns of the filter, each as a link that removes it.
-fn active_terms(filter: &AlertFilter) -> Markup {
+fn active_terms(filter: &AlertFilter) -> Html {
     let mut patterns = filter.selector.parameters();
     patterns.retain(|(name, _)| *name != "level");
     let all = filter.parameters();

@@ -7,7 +7,7 @@ use app::status::alerts::{AlertSnapshot, ListedAlert, Selection};
 use axum::Extension;
 use axum::response::Redirect;
 use client::alerts::AlertState;
-use maud::{Markup, html};
+use maud::{Html, html};
 use platform::access::auth::permissions::Caller;
 use rules::end_alerts;
 
@@ -82,8 +82,8 @@ pub(super) fn buttons(
     filter: &AlertFilter,
     selection: &Selection,
     shown: &[ListedAlert<'_>],
-    token: &Markup,
-) -> Markup {
+    token: &Html,
+) -> Html {
     if shown.is_empty() || !has_actions(filter) {
         return html! {};
     }

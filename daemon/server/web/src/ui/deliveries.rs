@@ -1,12 +1,12 @@
 //! What became of an alert at one handler, in words.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use notify::{DeliveryRecord, DeliveryState};
 
 use super::text::{LINE, NAME, cut, time_of_day};
 
 /// An item of a list, with a dot in the colour of the outcome.
-pub(super) fn delivery(record: &DeliveryRecord) -> Markup {
+pub(super) fn delivery(record: &DeliveryRecord) -> Html {
     let DeliveryRecord { topic, handler, state, at, member, attempts, reason, .. } = record;
     let at = time_of_day(*at);
     let (tone, outcome) = match state {

@@ -2,7 +2,7 @@
 
 use axum::Extension;
 use axum::response::Redirect;
-use maud::{Markup, html};
+use maud::{Html, html};
 use model::{Duration, Time};
 use notify::{Silence, SilenceEdit};
 use platform::access::auth::permissions::Caller;
@@ -18,7 +18,7 @@ const EXTENSIONS: [(i64, &str); 5] =
     [(0, "Keep"), (2, "2 hours"), (8, "8 hours"), (24, "1 day"), (7 * 24, "1 week")];
 
 /// The fields for the times and the comment.
-pub(super) fn fields(silence: &Silence, now: Time) -> Markup {
+pub(super) fn fields(silence: &Silence, now: Time) -> Html {
     html! {
         input type="hidden" name="edit" value=(silence.id);
         fieldset {

@@ -3,7 +3,7 @@
 use app::App;
 use app::explain::explain;
 use client::explain::{Cause, Explanation, Verdict, split_times};
-use maud::{Markup, html};
+use maud::{Html, html};
 use model::Time;
 
 use super::layout::card;
@@ -20,7 +20,7 @@ const WAIT: &str = "12s";
 const FIELD_FORMAT: &str = "%Y-%m-%dT%H:%M:%S";
 
 /// The form, and the answer if there is one.
-pub(super) fn explanation_card(task: &str, params: &Params, answer: &Markup) -> Markup {
+pub(super) fn explanation_card(task: &str, params: &Params, answer: &Html) -> Html {
     let at = parse_at(&asked_time(params)).ok().flatten();
     let at = at.map(|at| at.to_timestamp().strftime(FIELD_FORMAT).to_string());
     let content = html! {
@@ -61,7 +61,7 @@ fn asked_time(params: &Params) -> String {
     found.unwrap_or_else(|| text.to_owned())
 }
 
-pub(super) fn answer(params: &Params, result: &ApiResult<Explanation>) -> Markup {
+pub(super) fn answer(params: &Params, result: &ApiResult<Explanation>) -> Html {
     let Explanation { task, verdict, series, notes, waits_for } = match result {
         Ok(explanation) => explanation,
         Err(error) => {
@@ -95,7 +95,7 @@ pub(super) fn answer(params: &Params, result: &ApiResult<Explanation>) -> Markup
     }
 }
 
-fn notice(Verdict { cause, answer, details, .. }: &Verdict) -> Markup {
+fn notice(Verdict { cause, answer, details, .. }: &Verdict) -> Html {
     let tone = match cause {
         Cause::WithinLimit => "ok",
         Cause::Error | Cause::NotRunning | Cause::NotDelivered | Cause::NoHandler => "critical",
@@ -107,7 +107,7 @@ fn notice(Verdict { cause, answer, details, .. }: &Verdict) -> Markup {
     }
 }
 
-fn with_times(text: &str) -> Markup {
+fn with_times(text: &str) -> Html {
     let text = cut(text, PARAGRAPH);
     html! {
         @for (piece, time) in split_times(&text) {

@@ -14,7 +14,7 @@ use axum::extract::{FromRequest, Request};
 use axum::http::{StatusCode, header};
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use maud::{Markup, html};
+use maud::{Html, html};
 use model::{Duration, Time};
 use platform::access::auth::permissions::Caller;
 use platform::system::clock;
@@ -42,17 +42,17 @@ impl<State: Send + Sync> FromRequest<State> for Submission {
 }
 
 /// The hidden field with the token.
-pub(super) async fn token_field(app: &App, caller: &Caller) -> PageResult<Markup> {
+pub(super) async fn token_field(app: &App, caller: &Caller) -> PageResult<Html> {
     let token = sign(&signing_key(app).await?, caller.name(), clock::now().plus(VALIDITY));
     Ok(html! { input type="hidden" name="token" value=(token); })
 }
 
-pub(super) fn hidden_fields(fields: &[(&str, String)]) -> Markup {
+pub(super) fn hidden_fields(fields: &[(&str, String)]) -> Html {
     html! { @for (name, value) in fields { input type="hidden" name=(name) value=(value); } }
 }
 
 /// The comment of an acknowledgement or a silence.
-pub(super) fn comment_field(id: &str) -> Markup {
+pub(super) fn comment_field(id: &str) -> Html {
     html! {
         input id=(id) name="comment" maxlength="250" aria-label="Comment" placeholder="Comment (optional)"
             autocomplete="off";

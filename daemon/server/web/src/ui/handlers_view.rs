@@ -9,7 +9,7 @@ use std::sync::Arc;
 use alert::{HandlerName, HandlerSpec};
 use app::status::history;
 use axum::Extension;
-use maud::{Markup, html};
+use maud::{Html, html};
 use member::Member;
 use notify::{AlertRecord, DeliveryRecord, DeliveryState, HistoryQuery};
 use platform::access::auth::permissions::Caller;
@@ -103,8 +103,8 @@ fn row(
     spec: &Arc<HandlerSpec>,
     sections: &Sections,
     last: Option<(&AlertRecord, &DeliveryRecord)>,
-    token: &Markup,
-) -> Markup {
+    token: &Html,
+) -> Html {
     let name = spec.name().to_string();
     let destination = destination(spec, sections).join(", ");
     let sends = receiver::KINDS

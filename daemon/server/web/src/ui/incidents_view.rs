@@ -10,7 +10,7 @@ use app::status::incidents;
 use axum::Extension;
 use axum::response::Redirect;
 use engine::Hold;
-use maud::{Markup, html};
+use maud::{Html, html};
 use member::Member;
 use model::{Duration, Str, Time};
 use notify::{AlertRecord, History, Incident, IncidentQuery, IncidentScope, Selector};
@@ -364,7 +364,7 @@ fn bursts(listed: &[Listed]) -> Vec<Vec<&Listed>> {
     rows
 }
 
-fn summary(listed: &[Listed], since: Time, until: Option<Time>) -> Markup {
+fn summary(listed: &[Listed], since: Time, until: Option<Time>) -> Html {
     let notified = listed.iter().filter(|listed| !listed.told().is_empty()).count();
     let firing = listed.iter().filter(|listed| listed.is_firing).count();
     let inhibited = listed.iter().filter(|listed| listed.is_inhibited).count();
@@ -379,7 +379,7 @@ fn summary(listed: &[Listed], since: Time, until: Option<Time>) -> Markup {
     }
 }
 
-fn incomplete_notice(history: &History) -> Markup {
+fn incomplete_notice(history: &History) -> Html {
     html! {
         @if history.more {
             p #cut .notice .warning { "The list and counts are incomplete because there are too many incidents." }
@@ -393,7 +393,7 @@ fn incomplete_notice(history: &History) -> Markup {
 }
 
 /// The rules by the number of their incidents that a handler has sent.
-fn ranking(listed: &[Listed], link: impl Fn(&str) -> String) -> Markup {
+fn ranking(listed: &[Listed], link: impl Fn(&str) -> String) -> Html {
     let mut counts = BTreeMap::<&str, (usize, usize)>::new();
     for listed in listed.iter().filter(|listed| !listed.incident.first().task.is_empty()) {
         let (notified, all) = counts.entry(&listed.incident.first().task).or_default();
@@ -416,7 +416,7 @@ fn ranking(listed: &[Listed], link: impl Fn(&str) -> String) -> Markup {
     }
 }
 
-fn incident_row(listed: &Listed, now: Time) -> Markup {
+fn incident_row(listed: &Listed, now: Time) -> Html {
     let Listed { incident, topic, is_firing, is_inhibited, .. } = listed;
     let AlertRecord { level, id, task, message, .. } = incident.peak();
     let link = incident_address(topic, incident);
@@ -440,7 +440,7 @@ fn incident_row(listed: &Listed, now: Time) -> Markup {
 }
 
 /// `burst` has the newest incident first.
-fn burst_row(burst: &[&Listed], link: &str) -> Markup {
+fn burst_row(burst: &[&Listed], link: &str) -> Html {
     let first = &burst[burst.len() - 1].incident;
     let level = burst.iter().map(|listed| listed.incident.peak().level).max().unwrap_or_default();
     let told = burst.iter().flat_map(|listed| listed.told()).collect();
@@ -465,7 +465,7 @@ fn burst_row(burst: &[&Listed], link: &str) -> Markup {
     }
 }
 
-fn facts(start: Time, task: &str, told: &BTreeSet<&str>, may_have_notified: bool) -> Markup {
+fn facts(start: Time, task: &str, told: &BTreeSet<&str>, may_have_notified: bool) -> Html {
     let told = told.iter().copied().collect::<Vec<_>>().join(", ");
     html! {
         span .meta {

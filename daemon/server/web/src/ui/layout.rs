@@ -3,7 +3,7 @@
 use app::App;
 use axum::http::StatusCode;
 use axum::response::Response;
-use maud::{DOCTYPE, Markup, html};
+use maud::{DOCTYPE, Html, html};
 use member::Member;
 use platform::system::clock;
 
@@ -30,7 +30,7 @@ pub(super) enum Tab {
 }
 
 /// Renders a view as a complete page.
-pub(super) async fn page(app: &App, tab: Tab, title: &str, content: Markup) -> PageResult {
+pub(super) async fn page(app: &App, tab: Tab, title: &str, content: Html) -> PageResult {
     let now = clock::now();
     let look = move |member: &Member| {
         (member.cluster_view(), member.silences().filter(|silence| silence.is_active(now)).count())
@@ -86,11 +86,11 @@ pub(super) fn error(error: &ApiError) -> Response {
 
 /// The response to a form. It has no footer, so `page.js` does not refresh it: that could replace
 /// it with another view.
-pub(super) fn result(title: &str, content: &Markup) -> Response {
+pub(super) fn result(title: &str, content: &Html) -> Response {
     document(title, &html! {}, content, &html! {})
 }
 
-fn document(title: &str, navigation: &Markup, content: &Markup, footer: &Markup) -> Response {
+fn document(title: &str, navigation: &Html, content: &Html, footer: &Html) -> Response {
     let page = html! {
         (DOCTYPE)
         html lang="en" {
@@ -131,29 +131,29 @@ pub(super) fn first_row(params: &Params, total: usize) -> usize {
 /// Renders one page of a list of `total` rows. `rows` begins at index `from`. `base` is the address
 /// of the first page.
 pub(super) fn paged(
-    rows: impl Iterator<Item = Markup>,
+    rows: impl Iterator<Item = Html>,
     from: usize,
     total: usize,
     base: &str,
-) -> Markup {
+) -> Html {
     paged_in(|rows| html! { ul .rows .card { (rows) } }, rows, from, total, base)
 }
 
 /// Like [`paged`], but `container` renders the element around the rows.
 pub(super) fn paged_in(
-    container: impl FnOnce(&Markup) -> Markup,
-    rows: impl Iterator<Item = Markup>,
+    container: impl FnOnce(&Html) -> Html,
+    rows: impl Iterator<Item = Html>,
     from: usize,
     total: usize,
     base: &str,
-) -> Markup {
+) -> Html {
     let mut bytes = 0;
-    let has_room = |row: &Markup| {
+    let has_room = |row: &Html| {
         let before = bytes;
-        bytes += row.0.len();
+        bytes += row.clone().into_string().len();
         before < PAGE_BYTES
     };
-    let rows: Vec<Markup> = rows.take(PAGE_ROWS).take_while(has_room).collect();
+    let rows: Vec<Html> = rows.take(PAGE_ROWS).take_while(has_room).collect();
     let end = from + rows.len();
     let separator = if base.contains('?') { '&' } else { '?' };
     html! {
@@ -169,7 +169,7 @@ pub(super) fn paged_in(
 }
 
 /// A titled box.
-pub(super) fn card(title: &str, content: &Markup) -> Markup {
+pub(super) fn card(title: &str, content: &Html) -> Html {
     html! { section .card .padded { h2 { (title) } (content) } }
 }
 
@@ -190,7 +190,7 @@ mod tests {
             (100_000, 7, "8–8 of 120"),
         ] {
             let rows = (from..120).map(|_| html! { ("x".repeat(row_bytes)) });
-            let page = paged(rows, from, 120, "alerts?q=a").0;
+            let page = paged(rows, from, 120, "alerts?q=a").into_string();
             assert!(page.contains(expect), "{row_bytes} {from}");
             assert_eq!(page.contains("alerts?q=a&amp;from="), from < 100);
         }

@@ -1,7 +1,7 @@
 //! The levels of an alert over the last day, as a coloured strip.
 
 use alert::Level;
-use maud::{Markup, html};
+use maud::{Html, html};
 use model::{Duration, Time};
 
 use super::text::{hour_and_minute, level_word, period};
@@ -12,7 +12,7 @@ pub(super) const DAY: Duration = Duration::from_secs(24 * 3600);
 const MIN_WIDTH: f64 = 0.5;
 
 /// `changes` are the times at which the alert reached each level, oldest first.
-pub(super) fn strip(changes: &[(Time, Level)], now: Time) -> Markup {
+pub(super) fn strip(changes: &[(Time, Level)], now: Time) -> Html {
     let start = now.minus(DAY);
     let mut spans = spans(changes, now);
     // Higher levels are drawn last, on top of their neighbours.

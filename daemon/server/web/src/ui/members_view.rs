@@ -1,6 +1,6 @@
 //! `/ui/members`: the members of the cluster, as this one sees them.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use member::{Member, MemberView};
 use model::Duration;
 
@@ -25,7 +25,7 @@ pub(super) async fn show(app: AppState) -> PageResult {
     layout::page(&app, Tab::Members, "Members", content).await
 }
 
-fn row(member: &MemberView, is_me: bool) -> Markup {
+fn row(member: &MemberView, is_me: bool) -> Html {
     let (tone, state) = match member.status.as_str() {
         state if !member.status.is_active() => ("critical", state),
         _ if !member.ready => ("warning", "not ready"),

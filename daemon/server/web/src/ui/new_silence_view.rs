@@ -8,7 +8,7 @@ use app::status::alerts::AlertSnapshot;
 use axum::Extension;
 use axum::http::{HeaderMap, header};
 use axum::response::Redirect;
-use maud::{Markup, html};
+use maud::{Html, html};
 use model::{Duration, Time};
 use notify::{Field, Selector, Silence};
 use platform::access::auth::permissions::Caller;
@@ -166,18 +166,13 @@ fn address_with(parameters: &[(&str, String)]) -> String {
 }
 
 /// The matchers and patterns of a selector.
-pub(super) fn patterns(selector: &Selector) -> Markup {
+pub(super) fn patterns(selector: &Selector) -> Html {
     html! {
         @for (name, value) in selector.parameters() { span .tag { (term(name, &value, LINE)) } " " }
     }
 }
 
-fn confirmation(
-    draft: &Draft,
-    snapshot: &AlertSnapshot,
-    params: &Params,
-    token: &Markup,
-) -> Markup {
+fn confirmation(draft: &Draft, snapshot: &AlertSnapshot, params: &Params, token: &Html) -> Html {
     let Draft { selector, fit, fallback, edited } = draft;
     let alerts = snapshot.matching(selector.matcher());
     let from = first_row(params, alerts.len());
@@ -237,7 +232,7 @@ fn confirmation(
 }
 
 /// The fields for the times and the comment of a new silence.
-fn fields() -> Markup {
+fn fields() -> Html {
     html! {
         fieldset {
             legend .label { "Duration" }
@@ -261,7 +256,7 @@ fn fields() -> Markup {
 }
 
 /// A form for the matchers, which leads to a new preview.
-fn editor(params: &Params) -> Markup {
+fn editor(params: &Params) -> Html {
     let field = |label: &str, name: &str, value: &str, example: &str| {
         html! {
             label {

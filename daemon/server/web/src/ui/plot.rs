@@ -4,7 +4,7 @@
 
 use alert::Level;
 use engine::JudgedField;
-use maud::{Markup, html};
+use maud::{Html, html};
 use model::Time;
 
 use super::text::{NAME, count, cut, level_word, time_of_day};
@@ -18,7 +18,7 @@ pub(super) const MAX_THRESHOLDS: usize = 6;
 /// Larger values are drawn as this one, so that differences stay finite.
 const MAX_VALUE: f64 = 1e300;
 
-pub(super) fn plot(field: &JudgedField) -> Markup {
+pub(super) fn plot(field: &JudgedField) -> Html {
     let mut values = field.values.clone();
     values.sort_by_key(|(time, _)| *time);
     let Some(&(start, _)) = values.first() else { return html! {} };
@@ -73,7 +73,7 @@ impl Scale {
     }
 
     /// The grid with its labels, and the thresholds.
-    pub(super) fn lines(&self, thresholds: &[(Level, f64)]) -> Markup {
+    pub(super) fn lines(&self, thresholds: &[(Level, f64)]) -> Html {
         html! {
             @for tick in &self.ticks {
                 @let y = self.y(*tick);
@@ -144,7 +144,7 @@ mod tests {
         fn any_values_can_be_drawn(values in any::<Vec<(i64, f64)>>()) {
             let finite = values.into_iter().filter(|(_, value)| value.is_finite());
             let values = finite.take(3).map(|(time, value)| (Time(time), value)).collect();
-            let svg = plot(&JudgedField { name: "v".into(), values, thresholds: Vec::new() }).0;
+            let svg = plot(&JudgedField { name: "v".into(), values, thresholds: Vec::new() }).into_string();
             prop_assert!(svg.len() < 4_000 && !svg.contains("NaN") && !svg.contains("inf"), "{svg}");
         }
     }

@@ -21,7 +21,7 @@ use axum::body::{Body, Bytes, to_bytes};
 use axum::response::{IntoResponse as _, Response};
 use dataplane::definition::TaskDefinition;
 use futures::stream;
-use maud::{Markup, html};
+use maud::{Html, html};
 use platform::access::auth::exec_permission::ExecRight;
 use platform::access::auth::permissions::Caller;
 use platform::system::audit;
@@ -45,7 +45,7 @@ struct View {
     /// `None` for a new rule.
     task: Option<TaskDefinition>,
     editor: Editor,
-    token: Markup,
+    token: Html,
 }
 
 pub(super) async fn show(app: AppState, caller: Extension<Caller>, params: Params) -> PageResult {
@@ -89,7 +89,7 @@ impl View {
         &mut self,
         fields: &Params,
         right: &ExecRight,
-    ) -> Result<(Preview, Markup), Mistake> {
+    ) -> Result<(Preview, Html), Mistake> {
         let Self { app, task, editor, .. } = self;
         let draft = block_in_place(|| editor.read(fields, &app.tasks, task.as_ref(), right))?;
         let files = files::render(task.as_ref(), &draft.task);
@@ -100,7 +100,7 @@ impl View {
         Ok((app.previews.start(current, draft, editor.length).await?, files))
     }
 
-    fn follow(self, preview: Preview, files: Markup) -> Response {
+    fn follow(self, preview: Preview, files: Html) -> Response {
         let chunks = stream::unfold(Some((self, preview, files)), |running| async {
             let (view, mut preview, files) = running?;
             let Ok(result) = timeout(PROGRESS_INTERVAL, &mut preview.result).await else {
@@ -137,7 +137,7 @@ impl View {
         self.render(Some(mistake), notice).await
     }
 
-    async fn render(&self, mistake: Option<&Mistake>, results: Markup) -> PageResult {
+    async fn render(&self, mistake: Option<&Mistake>, results: Html) -> PageResult {
         let task = self.task.as_ref();
         let title = |most| match task {
             Some(task) => format!("Preview of {}", cut(&task.id, most)),

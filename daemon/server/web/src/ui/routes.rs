@@ -75,7 +75,7 @@ pub fn routes() -> Vec<Route> {
 
 /// `GET /`
 async fn start(uri: Uri) -> Redirect {
-    let query = uri.query().map(|query| format!("?{query}")).unwrap_or_default();
+    let query = uri.query().map_or_default(|query| format!("?{query}"));
     Redirect::to(&format!("ui/alerts{query}"))
 }
 

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use alert::{CurrentAlert, Level};
 use app::status::alerts::{AlertSnapshot, ListedAlert};
-use maud::{Markup, html};
+use maud::{Html, html};
 use model::Time;
 
 use super::filter::AlertFilter;
@@ -25,13 +25,13 @@ const GROUP_PREVIEW: usize = 4;
 const ROW_TAGS: usize = 8;
 
 /// A row outside the list of alerts. It has no buttons, and its tags lead to that list.
-pub(super) fn alert_row(listed: &ListedAlert<'_>, now: Time) -> Markup {
+pub(super) fn alert_row(listed: &ListedAlert<'_>, now: Time) -> Html {
     let filter = AlertFilter { state: listed.hold.map(|_| listed.state()), ..<_>::default() };
     html! { li .row id=(row_id(listed.alert)) { (alert_line(listed, &filter, &[], now)) } }
 }
 
 /// A row of the list. A group of one alert is shown as that alert.
-pub(super) fn group_row(group: &ListedGroup<'_>, filter: &AlertFilter, now: Time) -> Markup {
+pub(super) fn group_row(group: &ListedGroup<'_>, filter: &AlertFilter, now: Time) -> Html {
     let ListedGroup { key, alerts } = group;
     let first = &alerts[0];
     if alerts.len() == 1 {
@@ -89,7 +89,7 @@ fn actionable_row(
     filter: &AlertFilter,
     group_tags: &[(&str, &str)],
     now: Time,
-) -> Markup {
+) -> Html {
     let alert = listed.alert;
     html! {
         li .row id=(row_id(alert)) {
@@ -111,7 +111,7 @@ fn alert_line(
     filter: &AlertFilter,
     group_tags: &[(&str, &str)],
     now: Time,
-) -> Markup {
+) -> Html {
     let ListedAlert { alert, hold, silenced_until, is_disabled, acknowledged_by, comment } =
         *listed;
     let own = address("alert", [("topic", &*alert.topic), ("id", &*alert.id)]);
@@ -142,7 +142,7 @@ fn alert_line(
     }
 }
 
-fn title(key: GroupedBy<'_>, filter: &AlertFilter) -> Markup {
+fn title(key: GroupedBy<'_>, filter: &AlertFilter) -> Html {
     html! {
         (tag_links(key.tag().as_slice(), filter))
         @if let Some(task) = key.task() { (rule_link(task, filter)) }
@@ -163,12 +163,12 @@ fn title_text(key: GroupedBy<'_>) -> String {
 }
 
 /// Empty for an alert that no task has raised.
-fn rule_link(task: &str, filter: &AlertFilter) -> Markup {
+fn rule_link(task: &str, filter: &AlertFilter) -> Html {
     let text = html! { span .key { "rule " } b { (cut(task, NAME)) } };
     html! { @if !task.is_empty() { (filter_link(Condition::Task(task), filter, &text)) } }
 }
 
-fn tag_links(tags: &[(&str, &str)], filter: &AlertFilter) -> Markup {
+fn tag_links(tags: &[(&str, &str)], filter: &AlertFilter) -> Html {
     html! {
         @for (name, value) in tags.iter().take(ROW_TAGS) {
             (filter_link(Condition::Tag(name, value), filter, &pair(name, value)))
@@ -178,7 +178,7 @@ fn tag_links(tags: &[(&str, &str)], filter: &AlertFilter) -> Markup {
 }
 
 /// A link that adds a condition to the filter, or only its text if that fits into no address.
-fn filter_link(condition: Condition<'_>, filter: &AlertFilter, text: &Markup) -> Markup {
+fn filter_link(condition: Condition<'_>, filter: &AlertFilter, text: &Html) -> Html {
     let selector = narrowing::with(&filter.selector, condition);
     let narrowed = selector.map(|selector| AlertFilter { selector, ..filter.clone() });
     html! {
@@ -189,7 +189,7 @@ fn filter_link(condition: Condition<'_>, filter: &AlertFilter, text: &Markup) ->
 }
 
 /// A notice if alerts may be missing.
-pub(super) fn incomplete_notice(snapshot: &AlertSnapshot) -> Markup {
+pub(super) fn incomplete_notice(snapshot: &AlertSnapshot) -> Html {
     html! {
         @if snapshot.is_incomplete {
             p #cut .notice .warning {
@@ -200,7 +200,7 @@ pub(super) fn incomplete_notice(snapshot: &AlertSnapshot) -> Markup {
 }
 
 /// A badge for each level that occurs, with its number of alerts.
-pub(super) fn level_counts(alerts: &[ListedAlert<'_>]) -> Markup {
+pub(super) fn level_counts(alerts: &[ListedAlert<'_>]) -> Html {
     html! {
         @for level in Level::ALL.into_iter().rev() {
             @let count = alerts.iter().filter(|listed| listed.alert.level == level).count();
@@ -223,11 +223,11 @@ pub(super) fn silence_address(alert: &CurrentAlert) -> String {
     address("new-silence", [(scope, &*literal(name)), ("id", &*alert.id)])
 }
 
-fn silence_button(address: &str, subject: &str) -> Markup {
+fn silence_button(address: &str, subject: &str) -> Html {
     html! { a .button .action href=(address) aria-label={ "Silence " (subject) } { "Silence" } }
 }
 
-fn age(level: Level, since: Time, now: Time) -> Markup {
+fn age(level: Level, since: Time, now: Time) -> Html {
     let period = period(now.since(since));
     html! { span .age { @if level == Level::Ok { (period) " ago" } @else { "for " (period) } } }
 }

@@ -10,7 +10,7 @@ use app::status::alerts::{AlertSnapshot, ListedAlert, Selection};
 use axum::Extension;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse as _, Redirect, Response};
-use maud::{Markup, html};
+use maud::{Html, html};
 use model::{Duration, Str, Time};
 use notify::{Selector, Silence};
 use platform::access::auth::permissions::Caller;
@@ -45,15 +45,15 @@ enum Change {
     Silence(Vec<Selector>, Duration),
 }
 
-pub(super) fn alert_box(listed: &ListedAlert<'_>) -> Markup {
+pub(super) fn alert_box(listed: &ListedAlert<'_>) -> Html {
     checkbox(&row_id(listed.alert), &cut(&listed.alert.id, NAME), &[*listed])
 }
 
-pub(super) fn group_box(group: &ListedGroup<'_>, label: &str) -> Markup {
+pub(super) fn group_box(group: &ListedGroup<'_>, label: &str) -> Html {
     checkbox(&group_id(group), label, &group.alerts)
 }
 
-fn checkbox(id: &str, label: &str, alerts: &[ListedAlert<'_>]) -> Markup {
+fn checkbox(id: &str, label: &str, alerts: &[ListedAlert<'_>]) -> Html {
     let has_acknowledged = alerts.iter().any(|listed| listed.acknowledged_by.is_some());
     html! {
         label .pick {
@@ -70,7 +70,7 @@ pub(super) fn group_id(group: &ListedGroup<'_>) -> String {
 
 /// `page.css` shows the form while a box is checked. It carries the `best` grouping, because
 /// another one may be the best by the time that it is submitted.
-pub(super) fn controls(filter: &AlertFilter, best: Grouping<'_>, token: &Markup) -> Markup {
+pub(super) fn controls(filter: &AlertFilter, best: Grouping<'_>, token: &Html) -> Html {
     html! {
         form #selected .card method="post" action="selected-rows" aria-label="Selected rows" {
             (token)

@@ -5,7 +5,7 @@ use std::cmp::Reverse;
 use app::status::alerts::AlertSnapshot;
 use axum::Extension;
 use axum::response::Redirect;
-use maud::{Markup, html};
+use maud::{Html, html};
 use notify::Silence;
 use platform::access::auth::permissions::Caller;
 
@@ -47,7 +47,7 @@ pub(super) async fn end(
     Ok(Redirect::to("silences"))
 }
 
-fn row(silence: &Silence, snapshot: &AlertSnapshot, token: &Markup) -> Markup {
+fn row(silence: &Silence, snapshot: &AlertSnapshot, token: &Html) -> Html {
     let Silence { id, selector, begin, end, author, comment, .. } = silence;
     let now = snapshot.now;
     let label = cut(&silence.to_string(), NAME);

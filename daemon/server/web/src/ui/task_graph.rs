@@ -1,7 +1,7 @@
 //! Draws the nodes of a task from top to bottom, and marks those where points get lost.
 
 use engine::{NodeActivity, NodeOutline};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::text::{NAME, count, cut, number};
 
@@ -35,7 +35,7 @@ struct Corner {
     y: usize,
 }
 
-pub(super) fn graph(all: &[NodeOutline]) -> Markup {
+pub(super) fn graph(all: &[NodeOutline]) -> Html {
     let nodes = &all[..all.len().min(MAX_NODES)];
     let cells = arrange(nodes);
     let width = cells.iter().map(|cell| cell.column * COLUMN).max().unwrap_or(0) + COLUMN;
@@ -114,7 +114,7 @@ fn arrange(nodes: &[NodeOutline]) -> Vec<Cell> {
 }
 
 /// An arrow between the nodes with these corners.
-fn arrow(from: Corner, to: Corner, is_dashed: bool) -> Markup {
+fn arrow(from: Corner, to: Corner, is_dashed: bool) -> Html {
     let is_next_row = to.y == from.y + ROW;
     let x1 = from.x + WIDTH / 2;
     let y1 = from.y + HEIGHT;

@@ -9,7 +9,7 @@ use axum::Extension;
 use client::alerts::AlertState;
 use client::task::{Arrivals, EventTime, Health, HealthState, Usage};
 use engine::{NodeError, NodeOutline};
-use maud::{Markup, html};
+use maud::{Html, html};
 use model::{Duration, Time};
 use platform::access::auth::permissions::{Caller, Needs};
 use platform::system::{audit, clock};
@@ -78,7 +78,7 @@ async fn render(
     caller: &Caller,
     id: &str,
     params: &Params,
-    answer: Option<Markup>,
+    answer: Option<Html>,
 ) -> PageResult {
     let (task, _) = app.tasks.task(id).ok_or_else(|| ApiError::missing("no such task"))?;
     let inspection =
@@ -211,7 +211,7 @@ fn source_line(script: &str, number: u32) -> Option<&str> {
     script.lines().nth(index).map(str::trim)
 }
 
-fn activity_card(health: &Health, usage: Usage) -> Markup {
+fn activity_card(health: &Health, usage: Usage) -> Html {
     let [cpu, memory, delay] = usage.describe();
     let pairs = html! {
         dl #activity .pairs {
@@ -225,7 +225,7 @@ fn activity_card(health: &Health, usage: Usage) -> Markup {
     card("Activity", &pairs)
 }
 
-fn arrivals_card(arrivals: &Arrivals) -> Markup {
+fn arrivals_card(arrivals: &Arrivals) -> Html {
     let lines = html! {
         div #arrivals {
             @for (dbrp, arrival) in arrivals { p { code { (cut(dbrp, NAME)) } " " (arrival.describe()) "." } }
@@ -234,7 +234,7 @@ fn arrivals_card(arrivals: &Arrivals) -> Markup {
     card("Data sources", &lines)
 }
 
-fn event_time_card(event_time: &EventTime) -> Markup {
+fn event_time_card(event_time: &EventTime) -> Html {
     let pairs = html! {
         dl #event-time .pairs {
             @for (label, text) in event_time.describe() { dt { (label) } dd { (cut(&text, PARAGRAPH)) } }
@@ -244,7 +244,7 @@ fn event_time_card(event_time: &EventTime) -> Markup {
 }
 
 /// The alerts that wait because of `.for()`.
-fn pending_alerts(live: &LiveAlerts, task_filter: &AlertFilter) -> Markup {
+fn pending_alerts(live: &LiveAlerts, task_filter: &AlertFilter) -> Html {
     let alerts: Vec<_> = live.pending().collect();
     let all = AlertFilter { state: Some(AlertState::Pending), ..task_filter.clone() };
     let rows = html! {
@@ -274,7 +274,7 @@ fn value(var: &Json) -> String {
     }
 }
 
-fn highlight(script: &str) -> Markup {
+fn highlight(script: &str) -> Html {
     let mut end = 0;
     html! {
         @for token in TOKENS.captures_iter(script) {
@@ -294,7 +294,7 @@ mod tests {
     #[test]
     fn highlighting_keeps_and_escapes_all_text() {
         assert_eq!(
-            highlight("|log('//<b>') < 'open").0,
+            highlight("|log('//<b>') < 'open").into_string(),
             "<span class=\"call\">|log</span>(<span class=\"string\">'//&lt;b&gt;'</span>) &lt; 'open"
         );
     }

@@ -8,7 +8,7 @@ use app::status::alerts::{AlertSnapshot, ListedAlert, Selection};
 use client::alerts::AlertState;
 use client::task::{Health, HealthState};
 use dataplane::definition::{TaskDefinition, TaskKind};
-use maud::{Markup, html};
+use maud::{Html, html};
 use model::Time;
 use notify::Selector;
 use platform::system::clock;
@@ -77,7 +77,7 @@ fn active_by_task(snapshot: &AlertSnapshot) -> BTreeMap<&str, Vec<ListedAlert<'_
     by_task
 }
 
-fn table(rows: &Markup) -> Markup {
+fn table(rows: &Html) -> Html {
     html! {
         div .card {
             table #tasks {
@@ -94,12 +94,7 @@ fn table(rows: &Markup) -> Markup {
     }
 }
 
-fn row(
-    task: &TaskDefinition,
-    health: &Health,
-    active: &[ListedAlert<'_>],
-    pending: usize,
-) -> Markup {
+fn row(task: &TaskDefinition, health: &Health, active: &[ListedAlert<'_>], pending: usize) -> Html {
     let id = &task.id;
     let alerts = AlertFilter::for_task(id);
     let pending_alerts = AlertFilter { state: Some(AlertState::Pending), ..alerts.clone() };
@@ -131,7 +126,7 @@ pub(super) fn last_data(health: &Health) -> Option<Time> {
     health.last_data.as_ref()?.parse().ok()
 }
 
-pub(super) fn health_badge(state: HealthState) -> Markup {
+pub(super) fn health_badge(state: HealthState) -> Html {
     html! { span .badge .(tone(state)) { (state.name().replace('-', " ").to_uppercase()) } }
 }
 

@@ -1,7 +1,7 @@
 //! Formats texts, numbers, times and addresses for the views.
 
 use alert::Level;
-use maud::{Markup, html};
+use maud::{Html, html};
 use model::{Duration, Time};
 use notify::{Field, Matcher};
 
@@ -70,23 +70,23 @@ pub(super) fn period(duration: Duration) -> String {
 }
 
 /// Date and time in UTC. `page.js` converts this and the next three to the reader's zone.
-pub(super) fn moment(time: Time) -> Markup {
+pub(super) fn moment(time: Time) -> Html {
     stamp(time, "moment", "%b %-d, %H:%M:%S UTC")
 }
 
-pub(super) fn hour_and_minute(time: Time) -> Markup {
+pub(super) fn hour_and_minute(time: Time) -> Html {
     stamp(time, "minute", "%H:%M")
 }
 
-pub(super) fn weekday_and_time(time: Time) -> Markup {
+pub(super) fn weekday_and_time(time: Time) -> Html {
     stamp(time, "weekday", "%a %H:%M")
 }
 
-pub(super) fn time_of_day(time: Time) -> Markup {
+pub(super) fn time_of_day(time: Time) -> Html {
     stamp(time, "second", "%H:%M:%S")
 }
 
-fn stamp(time: Time, style: &str, format: &str) -> Markup {
+fn stamp(time: Time, style: &str, format: &str) -> Html {
     let time = time.to_timestamp();
     html! { time datetime=(format!("{time:.0}")) data-style=(style) { (time.strftime(format)) } }
 }
@@ -96,12 +96,12 @@ pub(super) fn level_word(level: Level) -> &'static str {
     ["ok", "info", "warning", "critical"][level as usize]
 }
 
-pub(super) fn badge(level: Level) -> Markup {
+pub(super) fn badge(level: Level) -> Html {
     html! { span .badge .(level_word(level)) { (level.name()) } }
 }
 
 /// A parameter of a selector, with at most `most` characters of its name and of its value.
-pub(super) fn term(name: &str, value: &str, most: usize) -> Markup {
+pub(super) fn term(name: &str, value: &str, most: usize) -> Html {
     let text =
         if matches!(name, "tag" | "match") { value.to_owned() } else { format!("{name}={value}") };
     let operator = text.find(['=', '!']).unwrap_or_default();
@@ -116,7 +116,7 @@ pub(super) fn exact_tag(name: &str, value: &str) -> Matcher {
 }
 
 /// A tag.
-pub(super) fn pair(name: &str, value: &str) -> Markup {
+pub(super) fn pair(name: &str, value: &str) -> Html {
     html! { span .key { (cut(name, NAME)) "=" } (cut(value, NAME)) }
 }
 
@@ -151,7 +151,7 @@ mod tests {
 
     #[test]
     fn the_most_distant_times_can_be_shown() {
-        assert!(moment(Time(i64::MIN)).0.contains("1677-09-21T"));
-        assert!(moment(Time(i64::MAX)).0.contains("Apr 11, 23:47:16 UTC"));
+        assert!(moment(Time(i64::MIN)).into_string().contains("1677-09-21T"));
+        assert!(moment(Time(i64::MAX)).into_string().contains("Apr 11, 23:47:16 UTC"));
     }
 }

@@ -41,25 +41,25 @@ impl Layout {
         let mut open = vec![(String::new(), Next::Item(0))];
         for (event, span) in Parser::new_from_str(text).map_while(Result::ok) {
             match event {
-                Event::Scalar(value, style, ..) => {
+                Event::Scalar { value, style, .. } => {
                     let pointer = layout.add(&mut open, &value, &span);
                     let range = offset(&span.start)..offset(&span.end);
                     layout
                         .scalars
                         .extend(pointer.map(|pointer| (pointer, Scalar { range, style })));
                 }
-                Event::Alias(_) => {
+                Event::Alias { .. } => {
                     layout.add(&mut open, "", &span);
                 }
-                Event::SequenceStart(..) => {
+                Event::SequenceStart { .. } => {
                     let pointer = layout.add(&mut open, "", &span);
                     open.push((pointer.unwrap_or(NO_POINTER.to_owned()), Next::Item(0)));
                 }
-                Event::MappingStart(..) => {
+                Event::MappingStart { .. } => {
                     let pointer = layout.add(&mut open, "", &span);
                     open.push((pointer.unwrap_or(NO_POINTER.to_owned()), Next::Key));
                 }
-                Event::SequenceEnd | Event::MappingEnd => {
+                Event::SequenceEnd { .. } | Event::MappingEnd { .. } => {
                     open.pop();
                 }
                 _ => {}
@@ -94,7 +94,7 @@ impl Layout {
     pub(super) fn read_booleans(&self, text: &str, documents: &mut Json) {
         for (pointer, scalar) in &self.scalars {
             let boolean = match text.get(scalar.range.clone()) {
-                _ if scalar.style != ScalarStyle::Plain => continue,
+                _ if !matches!(scalar.style, ScalarStyle::Plain { .. }) => continue,
                 Some("y" | "Y" | "yes" | "Yes" | "YES" | "on" | "On" | "ON") => true,
                 Some("n" | "N" | "no" | "No" | "NO" | "off" | "Off" | "OFF") => false,
                 _ => continue,
@@ -137,8 +137,10 @@ impl Layout {
         pointer: &str,
         content: &str,
     ) -> Option<(Range<usize>, String)> {
-        let scalar =
-            self.scalars.get(pointer).filter(|found| found.style == ScalarStyle::Literal)?;
+        let scalar = self
+            .scalars
+            .get(pointer)
+            .filter(|found| matches!(found.style, ScalarStyle::Literal { .. }))?;
         let start = scalar.range.start;
         let last = start + text.get(scalar.range.clone())?.trim_end().len();
         let end = text.len() - text[last..].trim_start_matches([' ', '\t']).len();
@@ -159,18 +161,21 @@ impl Layout {
 impl Scalar {
     /// The ranges in the file of those characters of the value that are not white space.
     fn visible_characters(&self, text: &str) -> Option<Vec<Range<usize>>> {
-        let is_quoted = matches!(self.style, ScalarStyle::SingleQuoted | ScalarStyle::DoubleQuoted);
+        let is_quoted = matches!(
+            self.style,
+            ScalarStyle::SingleQuoted { .. } | ScalarStyle::DoubleQuoted { .. }
+        );
         let mut at = self.range.start + usize::from(is_quoted);
         let end = self.range.end - usize::from(is_quoted);
         let mut visible = Vec::new();
         while at < end {
             let mut characters = text.get(at..)?.chars();
-            let (length, is_space) = match (self.style, characters.next()?, characters.next()) {
-                (ScalarStyle::SingleQuoted, '\'', _) => (2, false),
-                (ScalarStyle::DoubleQuoted, '\\', Some('x')) => (4, false),
-                (ScalarStyle::DoubleQuoted, '\\', Some('u')) => (6, false),
-                (ScalarStyle::DoubleQuoted, '\\', Some('U')) => (10, false),
-                (ScalarStyle::DoubleQuoted, '\\', Some(escaped)) => {
+            let (length, is_space) = match (&self.style, characters.next()?, characters.next()) {
+                (ScalarStyle::SingleQuoted { .. }, '\'', _) => (2, false),
+                (ScalarStyle::DoubleQuoted { .. }, '\\', Some('x')) => (4, false),
+                (ScalarStyle::DoubleQuoted { .. }, '\\', Some('u')) => (6, false),
+                (ScalarStyle::DoubleQuoted { .. }, '\\', Some('U')) => (10, false),
+                (ScalarStyle::DoubleQuoted { .. }, '\\', Some(escaped)) => {
                     (2, matches!(escaped, 'n' | 'r' | 't') || escaped.is_ascii_whitespace())
                 }
                 (_, character, _) => (character.len_utf8(), character.is_ascii_whitespace()),

@@ -89,7 +89,7 @@ pub(super) fn alerts(expected: &[Alert], got: &[SentAlert]) -> Vec<TimelineRow> 
 }
 
 fn alert_row(at: Duration, alert: &Alert, got: Option<&SentAlert>, is_match: bool) -> TimelineRow {
-    let got = got.map(|got| got_lines(alert, got)).unwrap_or_default();
+    let got = got.map_or_default(|got| got_lines(alert, got));
     TimelineRow { at, expected: expected_lines(alert), got, is_match }
 }
 
@@ -132,7 +132,7 @@ fn fits(alert: &Alert, got: &SentAlert) -> bool {
 }
 
 fn expected_lines(alert: &Alert) -> Vec<String> {
-    let id = alert.id.as_ref().map(|id| format!(" {id}")).unwrap_or_default();
+    let id = alert.id.as_ref().map_or_default(|id| format!(" {id}"));
     let by = match alert.due {
         Due::At(_) => String::new(),
         Due::By(deadline) => format!(" by {}", results::time(deadline)),
@@ -246,7 +246,7 @@ fn is_like(got: &Value, expected: &Value) -> bool {
 fn line_of(point: &Point) -> String {
     let mut line = String::new();
     render(point, Precision::Nanos, &mut line);
-    line.trim_end().rsplit_once(' ').map(|(line, _)| line.to_owned()).unwrap_or_default()
+    line.trim_end().rsplit_once(' ').map_or_default(|(line, _)| line.to_owned())
 }
 
 /// The rows of `{"series":[…]}` as points.

@@ -162,7 +162,7 @@ fn errors(given: &InputSummary, log: &[LogLine], stats: &TaskStats) -> Vec<Strin
             Some(name) => {
                 let names = given.names.iter().map(|name| &**name);
                 let near = nearest(name, names).filter(|near| *near != name);
-                let near = near.map(|near| format!(": did you mean `{near}`?")).unwrap_or_default();
+                let near = near.map_or_default(|near| format!(": did you mean `{near}`?"));
                 format!("`{name}` is missing from the points that {} receives{near}", logged.node)
             }
             None if logged.node.is_empty() => logged.text.clone(),

@@ -24,7 +24,7 @@ pub(super) fn render(outcomes: &[Outcome]) -> String {
         );
         for outcome in suite {
             let name = if outcome.name.is_empty() { "the file" } else { &outcome.name };
-            let line = outcome.line.map(|line| format!(" line=\"{line}\"")).unwrap_or_default();
+            let line = outcome.line.map_or_default(|line| format!(" line=\"{line}\""));
             let _ = write!(
                 xml,
                 "    <testcase classname=\"{file}\" name=\"{}\" file=\"{file}\"{line} time=\"{:.3}\"",

@@ -103,7 +103,7 @@ pub(super) fn parse_lines(
 ) -> Result<Vec<Arc<Point>>, String> {
     let parsed =
         parse(text.as_bytes(), Time(0), Precision::Nanos, interner, database, retention_policy);
-    parsed.map_err(|errors| errors.lines.into_iter().next().map(|e| e.reason).unwrap_or_default())
+    parsed.map_err(|errors| errors.lines.into_iter().next().map_or_default(|e| e.reason))
 }
 
 /// Splits a line at its ramps.

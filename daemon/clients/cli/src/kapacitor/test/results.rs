@@ -41,7 +41,7 @@ impl Outcome {
 
     fn title(&self) -> String {
         let Self { file, line, name, .. } = self;
-        let line = line.map(|line| format!(":{line}")).unwrap_or_default();
+        let line = line.map_or_default(|line| format!(":{line}"));
         if name.is_empty() { format!("{file}{line}") } else { format!("{file}{line}: {name}") }
     }
 

@@ -158,7 +158,7 @@ fn checks(
     for (name, lines) in &test.served {
         let Some(name) = served.iter().find(|served| ***served == **name) else {
             let near = nearest(name, served.iter().map(|name| &**name));
-            let hint = near.map(|near| format!(": did you mean {near}?")).unwrap_or_default();
+            let hint = near.map_or_default(|near| format!(": did you mean {near}?"));
             return Err(format!("the script has no httpOut('{name}'){hint}"));
         };
         if lines.is_empty() {

@@ -94,7 +94,7 @@ impl Script {
     }
 
     pub(super) fn plan(self, source: &Source) -> Plan {
-        let setting = self.lateness.map(|time| format!(".lateness({time}ms)")).unwrap_or_default();
+        let setting = self.lateness.map_or_default(|time| format!(".lateness({time}ms)"));
         let barrier = if self.has_barrier { BARRIER } else { "" };
         let nodes = self.rule.nodes(source);
         let script = format!("stream{setting}|from().groupBy('host'){barrier}{nodes}.topic('t')");

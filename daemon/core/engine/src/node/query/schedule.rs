@@ -7,7 +7,7 @@ use croner::parser::CronParser;
 use croner::{CivilDateTime, Cron, CronDateTime, Resolution, Weekday};
 use jiff::civil::DateTime;
 use jiff::tz::{AmbiguousOffset, TimeZone};
-use jiff::{SignedDuration, Timestamp, Zoned};
+use jiff::{SignedDuration, Timestamp, ZonedDateTime};
 use model::{Duration, Time};
 
 #[derive(Clone, Debug)]
@@ -73,7 +73,7 @@ impl Schedule {
             Self::Every { every, .. } => Some(time.plus(*every)),
             Self::Cron(cron, zone) => {
                 let time = Timestamp::from_nanosecond(i128::from(time.0)).ok()?;
-                let local = Local(time.to_zoned(zone.clone()));
+                let local = Local(time.to_zoned_datetime(zone.clone()));
                 let next = cron.find_next_occurrence(&local, false).ok()?;
                 i64::try_from(next.0.timestamp().as_nanosecond()).ok().map(Time)
             }
@@ -83,7 +83,7 @@ impl Schedule {
 
 /// Adapts `jiff` 0.2 to `croner`, which itself supports only `jiff` 1.
 #[derive(Clone)]
-struct Local(Zoned);
+struct Local(ZonedDateTime);
 
 impl CronDateTime for Local {
     fn to_civil(&self) -> CivilDateTime {
@@ -114,7 +114,7 @@ impl CronDateTime for Local {
         let second = part(civil.second())?;
         let at = DateTime::new(year, month, day, hour, minute, second, 0)
             .map_err(|_| CronError::InvalidDate)?;
-        let zoned = self.0.time_zone().to_ambiguous_zoned(at);
+        let zoned = self.0.time_zone().to_ambiguous_zoned_datetime(at);
         let invalid = |_| CronError::InvalidTime;
         Ok(match zoned.offset() {
             AmbiguousOffset::Unambiguous { .. } => {

@@ -10,10 +10,10 @@ use crate::snapshot::codec::Codec;
 
 /// The points of a group with all their fields. One fits inline, because tasks with very many
 /// groups mostly have few points in each.
-pub(super) type WholePoints = SmallVec<[BatchPoint; 1]>;
+pub(super) type WholePoints = SmallVec<BatchPoint, 1>;
 
 /// One column for each reading. It is empty until the group's first point or batch.
-pub(super) type Columns = SmallVec<[Column; 1]>;
+pub(super) type Columns = SmallVec<Column, 1>;
 
 /// A batch that is due.
 #[derive(Clone, Copy)]

@@ -17,7 +17,7 @@ fn at(second: i64) -> Time {
 }
 
 fn encode(fields: &impl Serialize) -> Vec<u8> {
-    postcard::to_extend(fields, Vec::new()).expect("plain data")
+    postcard::to_vec(fields).expect("plain data")
 }
 
 /// Reads `fields` as version 1 of a part, and checks that it ends where they do.

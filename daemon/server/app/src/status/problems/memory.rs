@@ -21,9 +21,9 @@ pub(super) fn find(seen: &Observation<'_>) -> Vec<Symptom> {
     let usages = [tasks.memory_usage(), Usage::for_process()];
     let short = usages.into_iter().find(|usage| usage.percent() >= SHORT_PERCENT).map(|usage| {
         let largest = tasks.sizes().into_iter().max_by_key(|(_, bytes)| *bytes);
-        let largest = largest
-            .map(|(id, bytes)| format!("; task {id} uses the most ({})", ByteSize(bytes)))
-            .unwrap_or_default();
+        let largest = largest.map_or_default(|(id, bytes)| {
+            format!("; task {id} uses the most ({})", ByteSize(bytes))
+        });
         symptom("memory", format!("low on memory: {usage} is in use{largest}"), REMEDY)
     });
     let shed = tasks.shed_since(seen.now.minus(SHED_SHOWN)).into_iter().map(|id| {

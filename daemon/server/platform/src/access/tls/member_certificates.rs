@@ -13,7 +13,6 @@ use rcgen::{
 };
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::client::{Resumption, WebPkiServerVerifier};
-use rustls::crypto::ring;
 use rustls::server::{NoServerSessionStorage, WebPkiClientVerifier};
 use rustls::version::TLS13;
 use rustls::{
@@ -62,7 +61,7 @@ pub fn keyed(keys: &[Key]) -> anyhow::Result<MemberTls> {
     let chain = vec![params.signed_by(&pair, issuer)?.der().clone()];
     let private = || PrivateKeyDer::Pkcs8(pair.serialize_der().into());
 
-    let provider = Arc::new(ring::default_provider());
+    let provider = Arc::new(connect::crypto_provider());
     let roots = Arc::new(roots);
     let client_verifier =
         WebPkiClientVerifier::builder_with_provider(roots.clone(), provider.clone()).build()?;
@@ -90,8 +89,8 @@ pub fn keyed(keys: &[Key]) -> anyhow::Result<MemberTls> {
 
 /// Derives the certificate and the issuer of a key's authority.
 fn authority(key: &Key) -> anyhow::Result<(CertificateDer<'static>, Issuer<'static, KeyPair>)> {
-    let mac = ::ring::hmac::Key::new(::ring::hmac::HMAC_SHA256, key.expose());
-    let seed = ::ring::hmac::sign(&mac, PURPOSE);
+    let mac = ring::hmac::Key::new(ring::hmac::HMAC_SHA256, key.expose());
+    let seed = ring::hmac::sign(&mac, PURPOSE);
     let der = PrivatePkcs8KeyDer::from([&ED25519_DER_PREFIX[..], seed.as_ref()].concat());
     let pair = KeyPair::from_pkcs8_der_and_sign_algo(&der, &PKCS_ED25519)?;
     let mut params = CertificateParams::new(Vec::new())?;

@@ -87,7 +87,7 @@ fn the_load_directory_keeps_its_definitions() {
 
     let text = |table, key: &str| {
         let row = database.row(table, key.as_bytes()).expect("read");
-        row.map(|row| String::from_utf8(row).expect("text")).unwrap_or_default()
+        row.map_or_default(|row| String::from_utf8(row).expect("text"))
     };
     let owned = r#"{"owner":"load-directory","id":"a"}"#;
     assert_eq!(tables.map(|table| text(table, "a")), [owned, owned, r#"{"id":"a"}"#]);

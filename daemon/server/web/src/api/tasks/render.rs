@@ -183,7 +183,7 @@ pub(super) fn template_json(
         "type": template.kind,
         "script": wants(fields, "script").then(|| options.script(&template.script)),
         "vars": template.vars,
-        "dot": checked.map(|checked| checked.plan.dot(&template.id)).unwrap_or_default(),
+        "dot": checked.map_or_default(|checked| checked.plan.dot(&template.id)),
         "error": "",
         "created": template.created.to_string(),
         "modified": template.modified.to_string(),

@@ -191,8 +191,7 @@ impl Present {
             alert: topics.alert(topic, id),
             details: topics
                 .stored(topic, id)
-                .map(|state| cut(&state.details, PARAGRAPH))
-                .unwrap_or_default(),
+                .map_or_default(|state| cut(&state.details, PARAGRAPH)),
             silences: member.silences().cloned().collect(),
             acknowledgement: member.acknowledgements().get(id).cloned(),
             waiting,

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use alert::{CurrentAlert, Level};
-use maud::{Markup, html};
+use maud::{Html, html};
 use model::Time;
 use notify::{
     Acknowledgement, Activity, AlertRecord, DeliveryRecord, DeliveryState, EditVerb, RuleEdit,
@@ -26,11 +26,11 @@ struct Entry {
     at: Time,
     /// The CSS class of its mark.
     tone: &'static str,
-    content: Markup,
+    content: Html,
 }
 
 /// `shows_script` is true for a reader who may see what an edit has changed.
-pub(super) fn timeline(story: &Story, shows_script: bool) -> Markup {
+pub(super) fn timeline(story: &Story, shows_script: bool) -> Html {
     let mut entries = levels(story);
     entries.extend(messages(story));
     entries.extend(reminders(story));
@@ -40,7 +40,7 @@ pub(super) fn timeline(story: &Story, shows_script: bool) -> Markup {
     entries.sort_by_key(|entry| entry.at);
     // Several members record the same activity.
     let mut seen = BTreeSet::new();
-    entries.retain(|entry| seen.insert((entry.at, entry.content.0.clone())));
+    entries.retain(|entry| seen.insert((entry.at, entry.content.clone().into_string())));
 
     let omitted = entries.len().saturating_sub(MAX_ENTRIES);
     let is_long = story.until().since(story.incident.start) > DAY;
@@ -224,7 +224,7 @@ fn edits(story: &Story, shows_script: bool) -> impl Iterator<Item = Entry> {
 }
 
 /// ` by ann: a comment`
-fn by(author: &str, comment: &str) -> Markup {
+fn by(author: &str, comment: &str) -> Html {
     html! {
         @if !author.is_empty() { " by " b { (cut(author, NAME)) } }
         @if !comment.is_empty() { ": " (cut(comment, LINE)) }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use alert::Level;
-use maud::{Markup, html};
+use maud::{Html, html};
 use notify::{DeliveryRecord, DeliveryState};
 
 use super::MAX_ITEMS;
@@ -11,7 +11,7 @@ use super::story::Story;
 use crate::ui::deliveries::delivery;
 use crate::ui::text::{NAME, cut, moment};
 
-pub(super) fn told(story: &Story) -> Markup {
+pub(super) fn told(story: &Story) -> Html {
     let outcomes = outcomes(story);
     let is_told = outcomes.iter().any(|outcome| outcome.state == DeliveryState::Sent);
     let unknown =
@@ -54,7 +54,7 @@ pub(super) fn is_unmatched(delivery: &DeliveryRecord) -> bool {
 }
 
 /// Describes a delivery that is not recorded as sent.
-pub(super) fn unsent(story: &Story, outcome: &DeliveryRecord) -> Markup {
+pub(super) fn unsent(story: &Story, outcome: &DeliveryRecord) -> Html {
     if outcome.state != DeliveryState::Waiting || story.may_wait(outcome) {
         return delivery(outcome);
     }

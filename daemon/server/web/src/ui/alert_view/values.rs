@@ -4,7 +4,7 @@ use alert::Level;
 use app::App;
 use dataplane::definition::TaskDefinition;
 use engine::{JudgedField, JudgedValues};
-use maud::{Markup, html};
+use maud::{Html, html};
 use model::{Duration, Str, Time};
 use notify::AlertRecord;
 use replay::{Plot, SLOTS, Timeline};
@@ -92,7 +92,7 @@ impl Values<'_> {
     }
 
     /// `address` returns this page's address for a value of the `range` parameter.
-    pub(super) fn card(&self, address: impl Fn(&str) -> String) -> Markup {
+    pub(super) fn card(&self, address: impl Fn(&str) -> String) -> Html {
         let has_influxdb = !matches!(self.plot, None | Some(IncidentPlot::NoInfluxdb));
         html! {
             section #values .card .padded {
@@ -111,7 +111,7 @@ impl Values<'_> {
         }
     }
 
-    fn render(&self) -> Markup {
+    fn render(&self) -> Html {
         let story = self.story;
         if let Some(JudgedValues { fields, deadman_interval: Some(interval), .. }) = self.judged() {
             return html! { @for field in fields { (point_count(field, *interval, story.is_ongoing())) } };
@@ -131,7 +131,7 @@ impl Values<'_> {
         }
     }
 
-    fn kept(&self) -> Markup {
+    fn kept(&self) -> Html {
         html! {
             @if let Some(JudgedValues { conditions, fields, .. }) = self.judged() {
                 @for field in fields {
@@ -156,7 +156,7 @@ impl Values<'_> {
         }
     }
 
-    fn why_no_plot(&self) -> Markup {
+    fn why_no_plot(&self) -> Html {
         let why = match &self.plot {
             Some(IncidentPlot::Waiting) => "Loading the plot from InfluxDB…".to_owned(),
             Some(IncidentPlot::Failed(why)) if self.shows_script => {
@@ -172,11 +172,11 @@ impl Values<'_> {
     }
 }
 
-fn no_numbers() -> Markup {
+fn no_numbers() -> Html {
     html! { p .meta { "The conditions don't use any numeric fields." } }
 }
 
-fn limits(thresholds: &[(Level, f64)]) -> Markup {
+fn limits(thresholds: &[(Level, f64)]) -> Html {
     html! {
         ul .legend .conditions {
             @for (level, value) in thresholds.iter().take(MAX_THRESHOLDS) {
@@ -187,7 +187,7 @@ fn limits(thresholds: &[(Level, f64)]) -> Markup {
 }
 
 /// One field with its limits. The bands are the levels that the history has.
-fn figure(story: &Story, timeline: &Timeline, plot: &Plot) -> Markup {
+fn figure(story: &Story, timeline: &Timeline, plot: &Plot) -> Html {
     let scale = Scale::enclosing(numbers(plot));
     let field = cut(&plot.field, NAME);
     let lowest = plot.all.slots().map(|(_, low, _)| low).fold(f64::MAX, f64::min);
@@ -210,7 +210,7 @@ fn figure(story: &Story, timeline: &Timeline, plot: &Plot) -> Markup {
 }
 
 /// What a `deadman` has counted: last, or else when it fired.
-fn point_count(field: &JudgedField, interval: Duration, is_ongoing: bool) -> Markup {
+fn point_count(field: &JudgedField, interval: Duration, is_ongoing: bool) -> Html {
     let counted = if is_ongoing { field.values.last() } else { field.values.first() };
     let counted = counted.map_or(0, |(_, points)| points.round() as usize);
     html! {

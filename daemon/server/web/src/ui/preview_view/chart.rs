@@ -6,7 +6,7 @@ use std::fmt::Write as _;
 
 use alert::Level;
 use engine::tags_agree;
-use maud::{Markup, html};
+use maud::{Html, html};
 use model::{Duration, Str, Time};
 use replay::{Curve, Plot, SLOTS, Track};
 
@@ -31,7 +31,7 @@ pub(super) fn chart(
     index: usize,
     alerts: &[&Str],
     background: Background,
-) -> Markup {
+) -> Html {
     let plots =
         versions.iter().filter_map(|version| Some((version, version.timeline.plots.get(index)?)));
     let plots: Vec<_> = plots.collect();
@@ -71,7 +71,7 @@ pub(super) fn chart(
 }
 
 /// One rectangle for each run of slots in which an alert is firing.
-pub(in crate::ui) fn bands(levels: &[Level]) -> Markup {
+pub(in crate::ui) fn bands(levels: &[Level]) -> Html {
     let percent = |slots: usize| format!("{:.2}%", 100.0 * slots as f64 / SLOTS as f64);
     let slots: Vec<_> = levels.iter().copied().enumerate().collect();
     html! {
@@ -84,7 +84,7 @@ pub(in crate::ui) fn bands(levels: &[Level]) -> Markup {
     }
 }
 
-pub(in crate::ui) fn axis((from, to): (Time, Time)) -> Markup {
+pub(in crate::ui) fn axis((from, to): (Time, Time)) -> Html {
     let length = to.since(from);
     let label = if length > DAY { weekday_and_time } else { hour_and_minute };
     html! {

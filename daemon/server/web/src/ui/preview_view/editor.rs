@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use dataplane::definition::TaskDefinition;
-use maud::{Markup, html};
+use maud::{Html, html};
 use model::Duration;
 use platform::access::auth::exec_permission::ExecRight;
 use rules::preview::draft::{self, Draft, Mistake, Place};
@@ -109,9 +109,9 @@ impl Editor {
     pub(super) fn render(
         &self,
         task: Option<&TaskDefinition>,
-        token: &Markup,
+        token: &Html,
         mistake: Option<&Mistake>,
-    ) -> Markup {
+    ) -> Html {
         html! {
             form #draft .card .padded method="post" action=(address("preview", task.map(|task| ("id", &*task.id))))
                 autocomplete="off" autocapitalize="off" spellcheck="false" {
@@ -158,7 +158,7 @@ impl Editor {
         }
     }
 
-    fn field(&self, name: &str, declared: &Var, mistake: Option<&Mistake>) -> Markup {
+    fn field(&self, name: &str, declared: &Var, mistake: Option<&Mistake>) -> Html {
         let mistake = mistake.filter(|mistake| mistake.place == Place::Var(name.to_owned()));
         let id = format!("{VAR_PREFIX}{name}");
         let text = self.texts.get(name).map_or("", String::as_str);
@@ -182,7 +182,7 @@ impl Editor {
         }
     }
 
-    fn script_field(&self, mistake: Option<&Mistake>) -> Markup {
+    fn script_field(&self, mistake: Option<&Mistake>) -> Html {
         let wrong = mistake.and_then(|mistake| match mistake.place {
             Place::Line(line) => Some((line, &mistake.text)),
             Place::Var(_) | Place::General => None,

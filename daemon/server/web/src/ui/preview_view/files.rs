@@ -1,7 +1,7 @@
 //! The text that puts a draft into Git: files for `kapacitor apply`, or parts of resources.
 
 use dataplane::definition::{TaskDefinition, TaskStatus, script};
-use maud::{Markup, html};
+use maud::{Html, html};
 use model::Dbrp;
 use serde_json::{Map, Value as Json, json};
 
@@ -31,7 +31,7 @@ fn changed_files(current: Option<&TaskDefinition>, draft: &TaskDefinition) -> Ve
 }
 
 /// The card with the files. It is empty if the draft changes nothing.
-pub(super) fn render(current: Option<&TaskDefinition>, draft: &TaskDefinition) -> Markup {
+pub(super) fn render(current: Option<&TaskDefinition>, draft: &TaskDefinition) -> Html {
     let files = changed_files(current, draft);
     html! {
         @if !files.is_empty() {

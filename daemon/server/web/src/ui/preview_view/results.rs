@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use model::{Duration, Str};
 use replay::{Tally, Timeline};
 use rules::preview::Outcome;
@@ -39,7 +39,7 @@ impl<'a> Version<'a> {
     }
 }
 
-pub(super) fn render(Outcome { current, draft, caveats }: &Outcome) -> Markup {
+pub(super) fn render(Outcome { current, draft, caveats }: &Outcome) -> Html {
     let versions = match current {
         Some(current) => vec![Version::new("Current", current), Version::new("Changed", draft)],
         None => vec![Version::new("This version", draft)],
@@ -82,7 +82,7 @@ fn ranked_alerts<'a>(versions: &[Version<'a>]) -> Vec<&'a Str> {
 }
 
 /// `12 → 3`
-fn change(versions: &[Version<'_>], value: impl Fn(&Version<'_>) -> String) -> Markup {
+fn change(versions: &[Version<'_>], value: impl Fn(&Version<'_>) -> String) -> Html {
     html! {
         span .change {
             @if let [current, _] = versions { span { (value(current)) " →" } " " }
@@ -91,7 +91,7 @@ fn change(versions: &[Version<'_>], value: impl Fn(&Version<'_>) -> String) -> M
     }
 }
 
-fn totals(versions: &[Version<'_>]) -> Markup {
+fn totals(versions: &[Version<'_>]) -> Html {
     let fired = change(versions, |version| {
         number(version.timeline.tracks.values().map(|track| track.fired).sum())
     });
@@ -111,7 +111,7 @@ fn totals(versions: &[Version<'_>]) -> Markup {
     }
 }
 
-fn values(versions: &[Version<'_>], ids: &[&Str]) -> Markup {
+fn values(versions: &[Version<'_>], ids: &[&Str]) -> Html {
     let plots = versions.iter().map(|version| version.timeline.plots.len()).max().unwrap_or(0);
     html! {
         @for index in 0..plots {
@@ -128,7 +128,7 @@ fn values(versions: &[Version<'_>], ids: &[&Str]) -> Markup {
     }
 }
 
-fn alerts(versions: &[Version<'_>], ids: &[&Str]) -> Markup {
+fn alerts(versions: &[Version<'_>], ids: &[&Str]) -> Html {
     html! {
         section #fired .card .padded {
             h2 {
@@ -158,7 +158,7 @@ fn alerts(versions: &[Version<'_>], ids: &[&Str]) -> Markup {
     }
 }
 
-fn messages(versions: &[Version<'_>]) -> Markup {
+fn messages(versions: &[Version<'_>]) -> Html {
     let counts = versions.iter().flat_map(|version| &version.tally.messages);
     let most = counts.clone().map(|(_, sent)| *sent).max().unwrap_or(1);
     let handlers: BTreeSet<_> = counts.map(|(handler, _)| handler).collect();
@@ -187,7 +187,7 @@ fn messages(versions: &[Version<'_>]) -> Markup {
     }
 }
 
-fn first_messages(version: &Version<'_>, handler: &str) -> Markup {
+fn first_messages(version: &Version<'_>, handler: &str) -> Html {
     let first = version.timeline.messages.get(handler).map_or(&[][..], Vec::as_slice);
     html! {
         div {
@@ -206,6 +206,6 @@ fn first_messages(version: &Version<'_>, handler: &str) -> Markup {
     }
 }
 
-fn more(total: usize, shown: usize) -> Markup {
+fn more(total: usize, shown: usize) -> Html {
     html! { @if total > shown { p .meta { "And " (number((total - shown) as u64)) " more" } } }
 }

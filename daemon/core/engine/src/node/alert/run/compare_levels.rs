@@ -53,7 +53,7 @@ impl AlertNode {
             self.watch_orphans(levels, out);
         }
 
-        let before = self.differences.take().map(|before| before.alerts).unwrap_or_default();
+        let before = self.differences.take().map_or_default(|before| before.alerts);
         let mut alerts = BTreeMap::new();
         for topic in self.evaluator.topics() {
             let firing = levels.for_source(&self.evaluator.source, topic);
@@ -197,7 +197,7 @@ impl AlertNode {
         } else {
             let id = evaluator.id(subject.point);
             let sent = evaluator.topics().find_map(|topic| out.topic_state(topic, &id));
-            state.gained = sent.map(|sent| sent.origin.gained_tags).unwrap_or_default();
+            state.gained = sent.map_or_default(|sent| sent.origin.gained_tags);
         }
         if level == difference.level || (level != Level::Ok && evaluator.is_inhibited(&state)) {
             return None;

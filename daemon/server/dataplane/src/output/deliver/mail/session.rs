@@ -12,7 +12,7 @@ use std::{fmt, io};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use connect::{Guard, Trust};
-use hmac::{Hmac, Mac as _};
+use hmac::{Hmac, KeyInit as _, Mac as _};
 use lettre::Address;
 use lettre::transport::smtp;
 use lettre::transport::smtp::authentication::{Credentials, DEFAULT_MECHANISMS, Mechanism};
@@ -253,8 +253,8 @@ async fn cram_md5(
     let challenge = connection.command("AUTH CRAM-MD5\r\n").await?;
     let challenge = STANDARD.decode(challenge.first_word().unwrap_or_default())?;
     let mac = Hmac::<Md5>::new_from_slice(password.as_bytes()).expect("HMAC takes any key");
-    let digest = mac.chain_update(challenge).finalize().into_bytes();
-    connection.command(STANDARD.encode(format!("{user} {digest:x}")) + "\r\n").await?;
+    let digest = u128::from_be_bytes(mac.chain_update(challenge).finalize().into_bytes().into());
+    connection.command(STANDARD.encode(format!("{user} {digest:032x}")) + "\r\n").await?;
     Ok(())
 }
 

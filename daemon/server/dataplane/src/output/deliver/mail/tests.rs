@@ -75,7 +75,7 @@ fn acceptor(version: u8) -> TlsAcceptor {
     let at = certificate.windows(VERSION_3.len()).position(|bytes| bytes == VERSION_3).unwrap();
     certificate[at + 4] = version - 1;
     let key = PrivateKeyDer::Pkcs8(made.signing_key.serialize_der().into());
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = Arc::new(connect::crypto_provider());
     let key = provider.key_provider.load_private_key(key).unwrap();
     let pair = CertifiedKey::new(vec![certificate.into()], key);
     let config = ServerConfig::builder_with_provider(provider)
