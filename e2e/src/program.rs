@@ -36,7 +36,7 @@ fn ours(folder: &Path, name: &str) -> PathBuf {
 /// The folder of the programs that were built together with the tests.
 fn built() -> PathBuf {
     let test = std::env::current_exe().expect("a test is a program");
-    let folder = test.ancestors().nth(2).expect("the test is in target/…/debug/deps");
+    let folder = test.ancestors().nth(5).expect("the test is in debug/build/e2e/HASH/out");
     folder.to_owned()
 }
 
