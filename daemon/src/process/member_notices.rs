@@ -6,6 +6,7 @@ use std::sync::Arc;
 use app::App;
 use dataplane::cluster::keys::new_cluster;
 use dataplane::input::subscriptions::warn_of_mode;
+use dataplane::output::history_recorder::chronograf;
 use dataplane::runner::ClusterInfo;
 use gossip::Key;
 use member::{Member, Readiness};
@@ -49,6 +50,11 @@ impl MemberNotices {
                     background.spawn(self.app.tasks.clone().stop_shared());
                 }
                 Notice::CompareLevels(levels) => self.app.runner.compare_levels(&levels),
+                Notice::Ended(body) => {
+                    if self.app.config.alert.history_influxdb {
+                        chronograf::write_ending(&self.app.influxdb_writer, body);
+                    }
+                }
                 Notice::NeedCluster => {
                     self.app.member.tell(member::Input::NextCluster(new_cluster()));
                 }

@@ -26,6 +26,8 @@ pub(crate) enum Notice {
     SaveRegisters(Vec<(RegisterKey, Str)>),
     /// See [`Output::CompareLevels`].
     CompareLevels(Arc<alert::TopicLevels>),
+    /// See [`Output::Ended`].
+    Ended(Arc<alert::Body>),
     /// The member has used its spare cluster id and needs a new one.
     NeedCluster,
     /// Nothing is in flight any more.
@@ -124,6 +126,7 @@ impl Executor for OutputExecutor {
             Output::Stopped => self.notice(Notice::Stopped),
 
             Output::Record(update) => self.deliverer.services.history.record(update),
+            Output::Ended(body) => self.notice(Notice::Ended(body)),
             Output::Activity(activity) => {
                 self.deliverer.services.history.record_activity(*activity);
             }

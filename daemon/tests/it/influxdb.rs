@@ -173,6 +173,30 @@ async fn results_and_alert_history_outlast_restarts_while_influxdb_is_down() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn the_alert_history_has_the_ends_that_no_point_has_caused() {
+    let influx = Influx::default();
+    let urls = format!("[\"{}\"]", influx.start().await);
+    let mut settings = unsubscribed(&urls);
+    settings.extend([("[task]", "catch-up", "'0s'"), ("[alert]", "history-influxdb", "true")]);
+    let members = cluster_with(3, &settings).await;
+    define_on_all(&members, "cpu", ALERT).await;
+    for member in &members {
+        member.write("cpu,host=a value=99 1\ncpu,host=b value=99 1").await;
+    }
+    let rows = |level: &str| {
+        let lines = influx.lines().into_iter();
+        let rows = lines.filter(|line| line.contains(&format!(",level={level} ")));
+        rows.collect::<std::collections::BTreeSet<_>>().len()
+    };
+    until("both alerts fire", async || same(&rows("CRITICAL"), &2)).await;
+
+    for member in &members {
+        member.ask("DELETE", "/kapacitor/v1/tasks/cpu", "").await;
+    }
+    until("both alerts have ended", async || same(&rows("OK"), &2)).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn points_are_saved_with_the_snapshots_until_influxdb_accepts_them() {
     let influx = Influx::default();
     let member = member_with(&influx, ("[task]", "snapshot-interval", "'1s'")).await;

@@ -36,6 +36,7 @@ mod slow_members;
 pub(crate) mod state_index;
 mod states;
 mod task_edit;
+mod task_endings;
 mod tasks;
 mod unrouted;
 

@@ -54,6 +54,8 @@ pub enum Output {
     /// Let all local tasks compare their levels with these. They report a difference that lasts
     /// with [`crate::Input::Correct`].
     CompareLevels(Arc<alert::TopicLevels>),
+    /// An alert has ended without an event of its task. Only one member gets this.
+    Ended(Arc<alert::Body>),
     /// This member was removed: save the cluster's shared definitions in the data directory. Send
     /// [`crate::Input::SharedTasksStopped`] once the earlier [`Output::DefinitionChanged`] have
     /// been applied.

@@ -96,7 +96,9 @@ impl Events {
         let is_outdated = (body.time..=self.now.wall).contains(&last.time)
             && (is_fed_locally || body.time < last.time);
         let event = Event { version: task.version, ..Event::new(topic, body) };
-        if level == event.body.level || is_outdated || self.is_meant_to_differ(&event, deleted) {
+        let may_differ = self.states.ended_by_task(&event.topic, &event.body.id).is_none()
+            && (is_outdated || self.is_meant_to_differ(&event, deleted));
+        if level == event.body.level || may_differ {
             return false;
         }
         // Only the first member corrects a level of shared data. Members whose states differ would

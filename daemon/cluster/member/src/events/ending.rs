@@ -16,6 +16,7 @@ use model::{Fields, Str, Time};
 use super::Events;
 use super::state_index::row_key;
 use crate::input::Ending;
+use crate::output::Output;
 
 /// The time at which an alert was ended, if that is its last event.
 pub(super) fn ended_at(alert: &CurrentAlert) -> Option<Time> {
@@ -23,6 +24,17 @@ pub(super) fn ended_at(alert: &CurrentAlert) -> Option<Time> {
 }
 
 impl Events {
+    /// Call this when a firing alert has ended without an event of its task, which would otherwise
+    /// write it to InfluxDB's copy of the history.
+    pub(super) fn announce_ending(&mut self, body: &Arc<Body>) {
+        if !body.quiet
+            && body.data.recoverable
+            && self.order.first_ready(&body.data.task) == Some(self.me)
+        {
+            self.output(Output::Ended(Arc::clone(body)));
+        }
+    }
+
     pub(crate) fn end(&mut self, Ending { alerts, inline, reason }: &Ending) {
         let alerts = self
             .states

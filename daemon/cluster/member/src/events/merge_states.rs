@@ -67,6 +67,12 @@ impl Events {
             self.hide_unless_running(topic);
         }
         self.state_changed(topic, id);
+        if state.why_ended.is_some()
+            && own.is_some_and(|own| own.level != Level::Ok)
+            && let Some(ended) = self.states.last_event(topic, id)
+        {
+            self.announce_ending(&ended.body);
+        }
         // If only the texts were missing, the journal already has this state.
         if self.states.is_persistent() && !is_same {
             self.effects.push_back(Effect::Write(Record::EventState(theirs)));

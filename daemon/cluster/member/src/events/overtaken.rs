@@ -139,7 +139,10 @@ impl Events {
         let Some(state) = self.states.topics().stored(&old.topic, id) else { return };
         let origin = &state.origin;
         let is_quiet = level == Level::Ok && origin.no_recoveries;
-        if origin.source != old.body.source || origin.version == old.version || is_quiet {
+        // An edit that has ended an alert may raise it again from a node with another name.
+        let is_successor = origin.source == old.body.source
+            || (old.forced.is_some() && origin.task == old.body.data.task);
+        if !is_successor || origin.version == old.version || is_quiet {
             return;
         }
         let mut repeat = Event::from_state(old.topic.clone(), id.clone(), position, state);

@@ -91,8 +91,14 @@ impl Events {
     fn place(&self, event: &mut Event) {
         let last = self.last_position(event);
         let mut position = event.body.position.in_round(last, self.now.wall);
-        if position <= last && self.order.is_only_sender() {
-            position = last.next(event.body.time);
+        if position <= last {
+            if self.order.is_only_sender() {
+                position = last.next(event.body.time);
+            } else if event.body.level != Level::Ok
+                && let Some(ended) = self.states.ended_by_task(&event.topic, &event.body.id)
+            {
+                position = position.max(ended.next(ended.time));
+            }
         }
         if position != event.body.position {
             Arc::make_mut(&mut event.body).position = position;
@@ -160,6 +166,9 @@ impl Events {
         let collected = self.states.collect(event);
         if collected.remembered {
             self.state_changed(&collected.event.topic, &collected.event.body.id);
+        }
+        if collected.event.forced.is_some() && collected.event.changed() {
+            self.announce_ending(&collected.event.body);
         }
         self.hide_unless_running(&collected.event.topic);
         collected.event

@@ -15,11 +15,13 @@ use model::{Str, Time};
 use rpc::{RowKey, StateVersion, TopicState};
 
 use super::state_index::StateIndex;
+use super::task_endings::TaskEndings;
 use crate::config::Config;
 
 pub(crate) struct States {
     topics: SharedTopics,
     index: StateIndex,
+    task_endings: TaskEndings,
     /// `[alert] persist-topics`.
     is_persistent: bool,
 }
@@ -30,6 +32,7 @@ impl States {
         Self {
             topics: SharedTopics::new(topics),
             index: StateIndex::new(config.limits.ok_states),
+            task_endings: TaskEndings::default(),
             is_persistent: config.persist_topics,
         }
     }
@@ -63,6 +66,11 @@ impl States {
     /// The position of the latest event of an id.
     pub(super) fn position(&self, topic: &str, id: &str) -> Position {
         self.version(topic, id).map_or(Position::FIRST, |version| version.position)
+    }
+
+    /// The position of an alert's last event, if that is an [ending by its task](TaskEndings).
+    pub(crate) fn ended_by_task(&self, topic: &str, id: &str) -> Option<Position> {
+        self.task_endings.position(topic, id).filter(|ended| self.position(topic, id) <= *ended)
     }
 
     /// True if the event's id has a later state, or one with the same position and another level
@@ -120,6 +128,8 @@ impl States {
         if collected.remembered {
             let event = &collected.event;
             self.index.put(&event.topic, &event.body.id, StateVersion::from_event(event));
+            let Body { id, position, why_ended, .. } = &*event.body;
+            self.task_endings.observe(&event.topic, id, *position, why_ended.as_ref());
         }
         collected
     }
@@ -129,6 +139,12 @@ impl States {
         let has_room = self.topics.write().restore(&row.topic, row.id.clone(), row.state.clone());
         if has_room {
             self.index.put(&row.topic, &row.id, row.version());
+            self.task_endings.observe(
+                &row.topic,
+                &row.id,
+                row.position,
+                row.state.why_ended.as_ref(),
+            );
         }
         has_room
     }
@@ -160,7 +176,8 @@ impl States {
     /// OK state keeps its texts only if a message `needs_texts`.
     pub(super) fn restore(&mut self, row: TopicState, needs_texts: bool) {
         let version = row.version();
-        let TopicState { topic, id, state, .. } = row;
+        let TopicState { topic, id, state, position, .. } = row;
+        self.task_endings.observe(&topic, &id, position, state.why_ended.as_ref());
         if state.level == Level::Ok && (!needs_texts || state.message.is_empty()) {
             self.index.put_without_texts(&topic, &id, version);
         } else if self.is_persistent {

@@ -11,7 +11,7 @@ use rpc::TopicState;
 
 use super::Events;
 use super::states::ok_without_texts;
-use crate::input::{AlertTopics, TaskEdit};
+use crate::input::{AlertTopics, Ending, TaskEdit};
 
 /// What becomes of an alert in one topic.
 enum Fate {
@@ -19,8 +19,7 @@ enum Fate {
     Ends,
     /// It goes on in this topic, which may be the same.
     GoesOn(Str),
-    /// The node no longer has inline handlers. As with any handler that is removed, they are told
-    /// nothing.
+    /// The node no longer has inline handlers. `script_changes.rs` has dealt with their receivers.
     Dropped,
 }
 
@@ -53,7 +52,7 @@ impl Events {
             }
         }
         let recoveries = self.moved_recoveries(edit);
-        let reason = format!("the task {} was changed and no longer raises this alert", edit.id);
+        let reason = Ending::task_change(&edit.id, "was changed and no longer raises this alert");
         self.end_alerts(&ending, &edit.inline, &reason);
         for CurrentAlert { topic, id, origin, .. } in vacated {
             let last = self.states.position(&topic, &id);

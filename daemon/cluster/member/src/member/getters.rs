@@ -37,9 +37,13 @@ impl Member {
     }
 
     /// The position of the last event with this id in a topic. It is known even for an OK event
-    /// from before a restart, which the topic has forgotten.
+    /// from before a restart, which the topic has forgotten. An ending that a change of
+    /// the task has caused doesn't count.
     pub fn last_position(&self, topic: &str, id: &str) -> Option<alert::Position> {
-        self.events.states().version(topic, id).map(|version| version.position)
+        let states = self.events.states();
+        let version =
+            states.version(topic, id).filter(|_| states.ended_by_task(topic, id).is_none());
+        version.map(|version| version.position)
     }
 
     /// The advertised RPC address.

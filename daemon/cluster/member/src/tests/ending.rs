@@ -201,6 +201,39 @@ fn a_member_that_was_down_sends_nothing_again() {
 }
 
 #[test]
+fn an_alert_that_a_change_has_ended_fires_again_with_an_old_timestamp() {
+    for (members, is_deleted, at) in [(1, false, 10), (3, false, 10), (3, false, 5), (3, true, 10)]
+    {
+        let mut world = firing(members, &["2i x"]);
+        let version = if is_deleted { 1 } else { 2 };
+        for n in 0..members {
+            if is_deleted {
+                let topics = [node("2i").source.name().clone(), "x".into()];
+                let alerts = topics.map(|topic| (topic, "a".into())).into();
+                let reason = crate::Ending::task_change("t", "was deleted");
+                let ending = crate::Ending { alerts, inline: inline(&["2i"], 1), reason };
+                world.input(n, Input::EndAlerts(ending));
+                world.input(n, Input::TaskStopped { id: "t".into(), deleted: true });
+            } else {
+                edit(&mut world, n, &[("2i x", "")]);
+            }
+        }
+        world.run(5 * SECOND);
+        (0..members).for_each(|n| start(&mut world, n, &["2i x"], version));
+        world.run(5 * SECOND);
+        world.attempts.clear();
+
+        let case = format!("{members} members, deleted: {is_deleted}, at {at}");
+        assert_eq!(world.member(0).last_position("x", "a"), None, "{case}");
+        raise(&mut world, "2i x", version, Body::sample("a", Time(at)));
+        world.run(40 * SECOND);
+        let expect = format!("alert2 a CRITICAL v{version}-alert2, x a CRITICAL receiver");
+        assert_eq!(sent(&world), expect, "{case}");
+        assert_eq!(still_firing(&world, 0), "alert2 a alert2, x a alert2", "{case}");
+    }
+}
+
+#[test]
 fn the_next_event_of_an_alert_counts_after_it_has_moved_or_ended() {
     for successor in ["3i x", ""] {
         let mut world = firing(3, &["2i x"]);

@@ -559,6 +559,7 @@ impl World {
             Output::Log(line) => self.nodes[n].log.push(line),
             Output::Record(update) => self.nodes[n].history.push(update),
             Output::Activity(_)
+            | Output::Ended(_)
             | Output::ClusterChanged { .. }
             | Output::CompareLevels(_)
             | Output::ClusterKey(_)

@@ -144,6 +144,7 @@ impl World {
             Output::Acknowledge { .. }
             | Output::CancelAcknowledge(_)
             | Output::Activity(_)
+            | Output::Ended(_)
             | Output::ClusterKey(_)
             | Output::DefinitionChanged(_) => {}
             Output::Record(update) => self.recorded(n, &update),

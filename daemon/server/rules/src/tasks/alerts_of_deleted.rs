@@ -41,7 +41,7 @@ impl Tasks {
             self.runner.member.tell(Input::EndAlerts(Ending {
                 alerts: alerts.into_iter().map(|alert| (alert.topic, alert.id)).collect(),
                 inline: old.map_or_default(|task| self.inline_handlers(&task)),
-                reason: format!("the task {id} was deleted"),
+                reason: Ending::task_change(id, "was deleted"),
             }));
         }
         self.runner.member.tell(Input::TaskStopped { id: id.into(), deleted: true });

@@ -12,6 +12,8 @@ use model::line_protocol::{LineParts, Precision, render_row};
 use model::{Str, Value};
 use notify::AlertRecord;
 
+use crate::influxdb::cluster_writer::ClusterWriter;
+
 pub(crate) const DATABASE: &str = "chronograf";
 
 pub static DESTINATION: LazyLock<Arc<Destination>> = LazyLock::new(|| {
@@ -39,6 +41,15 @@ pub(crate) fn points(events: &[alert::Event]) -> Option<Write> {
     let node = "history".into();
     let to = DESTINATION.clone();
     (points > 0).then(|| Write { node, to, lines, points, counters: Arc::default() })
+}
+
+/// Writes the end of an alert that its task hasn't raised. The task may be gone, so it isn't up to
+/// the task's writer.
+pub fn write_ending(writer: &ClusterWriter, body: Arc<Body>) {
+    let task = body.data.task.clone();
+    if let Some(write) = points(&[alert::Event::new(Str::default(), body)]) {
+        writer.write_here(&task, write);
+    }
 }
 
 fn render(body: &Body, lines: &mut String) -> bool {
