@@ -121,6 +121,8 @@ pub(crate) struct Context {
     /// [`Out::forget_group`].
     pub(crate) expired: Vec<Group>,
     pub(crate) forgotten: ForgottenByTask,
+    /// True while an alert node may want to know of rejected points: see [`Out::reject`].
+    pub(crate) watches_rejections: bool,
     /// The current message derives from rows that a query filled in.
     filled: bool,
     /// The current point is a copy of one that the task has had: see [`Graph::copy`].

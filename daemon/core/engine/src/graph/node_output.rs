@@ -169,6 +169,24 @@ impl Out<'_> {
         }
     }
 
+    /// Reports that the condition of this node is false for a point.
+    #[inline]
+    pub(crate) fn reject(&mut self, point: PointView<'_>) {
+        if self.context.watches_rejections {
+            self.show_rejected(point);
+        }
+    }
+
+    #[cold]
+    fn show_rejected(&mut self, point: PointView<'_>) {
+        for index in 0..self.tail.len() {
+            let (node, mut out) = first(&mut self.tail[index..], self.context, self.world);
+            if let Some(alert) = node.as_alert_mut() {
+                alert.note_rejected(self.info.id, point, &mut out);
+            }
+        }
+    }
+
     /// Reports the activity of this source to the alert nodes with these ids.
     pub(crate) fn report_activity(&mut self, alerts: &[usize], activity: SourceActivity) {
         for id in alerts {

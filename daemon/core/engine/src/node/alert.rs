@@ -253,12 +253,10 @@ impl Alert {
         }
     }
 
-    /// A key that is equal for nodes that give the same data the same alert id: the template, the
-    /// watched node if the default id of a `deadman` names it, and whether this is a `deadman`.
-    pub(crate) fn id_template(&self) -> (Option<&Str>, Option<&Str>, bool) {
-        let watched = self.deadman.as_ref().map(|deadman| &deadman.watched);
-        let named_in_id = if self.id.is_none() { watched } else { None };
-        (self.id.as_ref(), named_in_id, watched.is_some())
+    /// A key that is equal for nodes that give the same data the same alert id: the template, and
+    /// whether this is a `deadman`. Its default id names a node, but a firing alert keeps that name.
+    pub(crate) fn id_template(&self) -> (Option<&Str>, bool) {
+        (self.id.as_ref(), self.is_deadman())
     }
 
     pub(crate) fn id_has_measurement(&self) -> bool {

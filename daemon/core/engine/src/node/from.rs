@@ -119,10 +119,12 @@ impl RunningNode for FromNode {
         if !filter.matches(&point.point) {
             return;
         }
-        if let Some(condition) = &self.condition
-            && condition.test(point.view(), &mut self.state, CONTEXT, out) != Some(true)
-        {
-            return;
+        if let Some(condition) = &self.condition {
+            match condition.test(point.view(), &mut self.state, CONTEXT, out) {
+                Some(true) => {}
+                Some(false) => return out.reject(point.view()),
+                None => return,
+            }
         }
         out.report_activity(&self.expiring, SourceActivity::Data);
         let point = &point.point;

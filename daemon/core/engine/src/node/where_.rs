@@ -38,7 +38,11 @@ impl Transform for WhereNode {
     type State = FunctionState;
 
     fn apply(&mut self, state: &mut Self::State, point: PointView<'_>, out: &mut Out<'_>) -> Step {
-        Step::keep_if(self.0.test(point, state, EVALUATING, out) == Some(true))
+        let result = self.0.test(point, state, EVALUATING, out);
+        if result == Some(false) {
+            out.reject(point);
+        }
+        Step::keep_if(result == Some(true))
     }
 
     fn end_batch(_: &mut Self::State, _: &mut Batch) {}

@@ -125,7 +125,7 @@ impl Plan {
     pub fn alert_ignores(&self, node: &str, tag: &Str) -> bool {
         let Some(node) = self.node_named(node) else { return false };
         let Some(alert) = node.get::<Alert>() else { return false };
-        let (template, ..) = alert.id_template();
+        let (template, _) = alert.id_template();
         !self.grouped_by(tag)[node.id] && !template.is_some_and(|id| may_read_tag(id, tag))
     }
 

@@ -84,7 +84,7 @@ impl Plan {
         for node in &*self.nodes {
             let Some(alert) = node.get::<Alert>() else { continue };
             // The default id of a `deadman` names its task.
-            let (template, _, is_deadman) = alert.id_template();
+            let (template, is_deadman) = alert.id_template();
             if template.is_some() || is_deadman {
                 continue;
             }

@@ -154,7 +154,10 @@ impl Plan {
                 traits: [
                     conditions.into(),
                     receivers,
-                    hash(alert.judged_fields()),
+                    hash((
+                        alert.judged_fields(),
+                        alert.is_deadman().then_some(fingerprints.measurement),
+                    )),
                     fingerprints.state,
                     all.into(),
                 ],
@@ -212,7 +215,7 @@ fn hash_value(value: &Value) -> u64 {
     }
 }
 
-fn hash_expression(expr: &Expr) -> u64 {
+pub(super) fn hash_expression(expr: &Expr) -> u64 {
     let part = |expr: &Expr| {
         let content = match &expr.kind {
             ExprKind::Lambda(_) => return None,

@@ -7,6 +7,7 @@ use tick::ast::{BinaryOp, Expr, ExprKind};
 use tick::lambda::{Compiled, Env, Expected, FunctionState, PointScope};
 use tick::limit::Work;
 
+use super::fingerprint::hash_expression;
 use super::{Plan, PlannedNode};
 use crate::group::Grouping;
 use crate::node::Edge;
@@ -131,8 +132,8 @@ impl Plan {
     }
 
     /// Returns a test for the alerts of the `old` plan, by their node and tags. It is true for
-    /// those that this plan cannot reach: their node is gone, or a changed filter excludes their
-    /// points.
+    /// those that this plan cannot reach: their node is gone, their measurement is no longer read,
+    /// or a changed filter excludes their points.
     pub fn out_of_reach(&self, old: &Self) -> impl Fn(&str, &Tags) -> bool + Send + Sync + use<> {
         let predecessors = self.predecessors(old, false);
         let new = self.clone();
@@ -140,13 +141,17 @@ impl Plan {
         move |node, tags| {
             let Some(node) = old.node_named(node) else { return false };
             let successor = predecessors.iter().position(|id| *id == Some(node.id));
-            // If the old filters exclude them, too, a node has set these tags after the filters.
-            successor.is_none_or(|id| new.filters_out(id, tags) && !old.filters_out(node.id, tags))
+            let Some(id) = successor else { return true };
+            // No point would raise the alert about a silent host again.
+            let is_about_silence = node.get().is_some_and(Alert::is_deadman);
+            (!is_about_silence && new.selection(id).excludes(&old.selection(node.id)))
+                // If the old filters exclude them, too, a node has set these tags after the filters.
+                || (new.filters_out(id, tags) && !old.filters_out(node.id, tags))
         }
     }
 
-    /// Like [`Plan::out_of_reach`], for the alerts of which only later points can tell: their
-    /// measurement is no longer read, or a filter tests a new name that is none of their tags.
+    /// Like [`Plan::out_of_reach`], for the alerts of which only later points can tell: one of
+    /// several measurements is no longer read, or a filter tests a new name that is none of their tags.
     pub fn may_be_out_of_reach(
         &self,
         old: &Self,
@@ -167,11 +172,25 @@ impl Plan {
         }
     }
 
+    /// The ids of the filters before a node, and whether its predecessor in `old` lacked any of them.
+    pub(crate) fn filters_since(&self, id: usize, old: &Self, old_id: usize) -> (Vec<usize>, bool) {
+        let filters = |plan: &Self, id| -> BTreeMap<usize, u64> {
+            let hash =
+                |id: usize| Some((id, hash_expression(&condition_of(&plan.nodes[id])?.expr)));
+            lineage(&plan.nodes, id).into_iter().filter_map(hash).collect()
+        };
+        let (new, old) = (filters(self, id), filters(old, old_id));
+        let has_new = new.values().any(|hash| old.values().all(|known| known != hash));
+        (new.into_keys().collect(), has_new)
+    }
+
     fn selection(&self, id: usize) -> Selection {
         let mut selection = Selection::default();
         for node in lineage(&self.nodes, id).into_iter().map(|id| &self.nodes[id]) {
             let from = node.get::<FromDefinition>();
             selection.sources.extend(from.map(|from| from.filter.measurement.clone()));
+            let queried = node.get().and_then(QueryDefinition::measurements);
+            selection.sources.extend(queried.map(Str::from));
             for part in condition_of(node).iter().flat_map(|condition| condition.expr.walk()) {
                 if let ExprKind::Reference(name) = &part.kind {
                     selection.tested.insert(Str::from(&**name));
@@ -185,10 +204,18 @@ impl Plan {
 /// What decides which points reach a node.
 #[derive(Default)]
 struct Selection {
-    /// The measurements of its `from` nodes.
+    /// The measurements of its `from` and `query` nodes. An empty name stands for all.
     sources: BTreeSet<Str>,
     /// The tags and fields in its `where` conditions.
     tested: BTreeSet<Str>,
+}
+
+impl Selection {
+    /// True if it's certain to read none of the measurements of `old`.
+    fn excludes(&self, old: &Self) -> bool {
+        let is_named = |one: &Self| !one.sources.is_empty() && !one.sources.contains("");
+        is_named(self) && is_named(old) && self.sources.is_disjoint(&old.sources)
+    }
 }
 
 pub(super) fn condition_of(node: &PlannedNode) -> Option<&tick::Lambda> {

@@ -6,7 +6,7 @@ use model::Time;
 
 use super::Task;
 use crate::graph::{Sending, Slot};
-use crate::node::alert::Alert;
+use crate::node::alert::{Alert, AlertNode};
 use crate::plan::Lookback;
 use crate::snapshot::{InputState, Resumption, Snapshot, SnapshotOrigin, SnapshotTimes};
 use crate::split_points::SplitPoints;
@@ -61,6 +61,14 @@ impl Task {
                 {
                     let name = &old.plan.nodes[old_id].name;
                     node.adapt_to_edit(alert, &|tags| is_out_of_reach(name, tags));
+                    let (filters, has_new_filter) = self.plan.filters_since(id, &old.plan, old_id);
+                    let old_node = old.graph.slots[old_id].node.as_alert();
+                    let is_watching = old_node.is_some_and(AlertNode::watches_rejections);
+                    // For a `deadman`, rejected points are silence.
+                    if (has_new_filter || is_watching) && !alert.is_deadman() {
+                        node.watch_rejections(filters);
+                        self.graph.context.watches_rejections |= node.watches_rejections();
+                    }
                     // A condition whose calls have changed has lost the readings of its `rate`.
                     let new = &self.plan.nodes[id];
                     slot.info.is_empty |= new.rate_period > Some(model::Duration(0))

@@ -8,7 +8,7 @@ use crate::Agreement::{self, AfterData, Always, FedLocally};
 use crate::SnapshotOrigin;
 
 /// Lets the task compare its levels with the events that it has raised.
-fn compare(bench: &mut Bench, agreement: Agreement) {
+pub(super) fn compare(bench: &mut Bench, agreement: Agreement) {
     let mut topics = alert::Topics::new(true);
     for (topic, body) in &bench.topics.raised {
         topics.collect(alert::Event::new(topic.clone(), body.clone()));

@@ -7,7 +7,7 @@ use crate::message::PointView;
 use crate::snapshot::codec::codec;
 
 /// An alert has no data once it has missed this many of its steps, and [`MIN_SILENCE`] has passed.
-const MISSED_STEPS: i64 = 3;
+pub(super) const MISSED_STEPS: i64 = 3;
 const MIN_SILENCE: Duration = Duration::from_secs(300);
 
 #[derive(Clone)]
@@ -50,9 +50,18 @@ impl LastData {
         self.arrived.is_some_and(|arrived| now.since(arrived) > age.max(MIN_SILENCE))
     }
 
+    /// How long the alert can be without data before that is overdue. Zero after its first data.
+    pub(super) fn usual_silence(&self) -> Duration {
+        Duration(self.step.0.saturating_mul(MISSED_STEPS))
+    }
+
+    /// True unless the data is known to have arrived within this time.
+    pub(super) fn has_aged(&self, age: Duration, now: Time) -> bool {
+        self.arrived.is_none_or(|arrived| now.since(arrived) >= age)
+    }
+
     /// The time at which the last data arrived, if the next data is overdue.
     pub(super) fn no_data_since(&self, now: Time) -> Option<Time> {
-        let usual = Duration(self.step.0.saturating_mul(MISSED_STEPS));
-        if self.is_older_than(usual, now) { self.arrived } else { None }
+        if self.is_older_than(self.usual_silence(), now) { self.arrived } else { None }
     }
 }

@@ -193,6 +193,11 @@ impl LevelTracker {
         self.is_unsent = !sent;
     }
 
+    /// Lets the next data send the level again.
+    pub(super) fn resend(&mut self) {
+        self.is_unsent = true;
+    }
+
     /// The time since the alert last left OK.
     pub(super) fn duration(&self, time: Time) -> Duration {
         time.since(self.first.unwrap_or(time))

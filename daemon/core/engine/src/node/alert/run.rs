@@ -16,6 +16,7 @@ mod edit;
 mod evaluator;
 mod event;
 mod expire;
+mod former_ids;
 mod gained_tags;
 mod inhibit;
 pub(super) mod inspect;
@@ -23,6 +24,8 @@ pub(super) mod life_cycle;
 mod mistakes;
 mod publish;
 pub(super) mod refresh;
+mod rejected;
+mod shared_ids;
 mod topics;
 mod withheld;
 
@@ -36,6 +39,8 @@ use self::compare_levels::Differences;
 pub(super) use self::evaluator::Evaluator;
 use self::life_cycle::Input;
 use self::mistakes::Mistakes;
+use self::rejected::Rejections;
+use self::shared_ids::SharedIds;
 use super::Alert;
 use super::expiry::Expiry;
 use super::states::{StateSlot, States};
@@ -54,7 +59,7 @@ use crate::{ClockStep, Failure};
 ///
 /// | Purpose | Methods |
 /// |---|---|
-/// | Report data that doesn't reach the node | [`Self::observe`], [`Self::note_source`] |
+/// | Report data that doesn't reach the node | [`Self::observe`], [`Self::note_source`], [`Self::note_rejected`] |
 /// | Continue after an edit | [`Self::adapt_to_edit`], [`Self::keep_silent_alerts`] |
 /// | Keep the topics correct | [`Self::sending_changed`], [`Self::compare_levels`] |
 /// | Register the inline handlers | [`Self::handlers`] |
@@ -65,6 +70,10 @@ pub(crate) struct AlertNode {
     /// The alerts that have another level in their topics; `None` if there are none. They concern
     /// only this member, and are not saved.
     differences: Option<Box<Differences>>,
+    /// `None` unless an edit has changed a filter, and an alert has had no data since.
+    rejections: Option<Box<Rejections>>,
+    /// `None` until a group fires whose ID other groups can have too.
+    shared_ids: Option<Box<SharedIds>>,
     /// `None` without `.expire()`.
     expiry: Option<Box<Expiry>>,
     /// See [`Alert::is_endless`].
@@ -110,6 +119,8 @@ impl AlertNode {
             evaluator: Evaluator::new(alert, start)?,
             states: States::default(),
             differences: None,
+            rejections: None,
+            shared_ids: None,
             expiry: None,
             is_endless,
             watched_dbrps: (is_endless && is_stream).then(|| Arc::clone(&start.settings.dbrps)),
@@ -123,6 +134,11 @@ impl AlertNode {
     /// Judges a point and advances its alert. Unlike [`RunningNode::point`], this doesn't restart
     /// the timer of `.expire()`.
     pub(in crate::node) fn evaluate(&mut self, grouped: &GroupedPoint, out: &mut Out<'_>) {
+        self.drop_overdue_groups(&grouped.group, grouped.point.time, out);
+        self.among_groups(&grouped.group, |node| node.judge_point(grouped, out));
+    }
+
+    fn judge_point(&mut self, grouped: &GroupedPoint, out: &mut Out<'_>) {
         let Self { states, evaluator, .. } = self;
         let point = grouped.view();
         let is_late = states.is_late(point, evaluator, out.timing());
@@ -152,9 +168,26 @@ impl AlertNode {
         self.correct_with(subject, out);
     }
 
+    fn judge_batch(&mut self, batch: &Batch, first: PointView<'_>, out: &mut Out<'_>) {
+        let Self { states, evaluator, .. } = self;
+        let whole = PointView { tags: batch.group.tags(), time: batch.tmax, ..first };
+        let Some(slot) = states.slot_mut(whole, evaluator, out) else { return };
+        let Some((judgement, point)) = evaluator.judge_batch(batch, slot, whole, out) else {
+            return;
+        };
+
+        let subject = Subject { point, batch: Some(batch), is_late: out.timing().is_late() };
+        let event = evaluator.advance(slot, Input::Judged(judgement), subject, out);
+        self.correct_with(subject, out);
+        if let Some(event) = event {
+            self.evaluator.forward_batch(batch, &event, out);
+        }
+    }
+
     /// Drops the state of a group, so that its next data takes the level from the topics.
     pub(in crate::node) fn forget_level(&mut self, group: &Group) {
         self.states.remove(group);
+        self.note_level(group);
     }
 
     /// The anonymous topic and its inline handlers, if there are any.
@@ -178,25 +211,16 @@ impl RunningNode for AlertNode {
     fn batch(&mut self, batch: &Batch, out: &mut Out<'_>) {
         let Some(first) = views(batch).next() else { return };
         self.note_data(&batch.group, batch.tmax, out);
-        let Self { states, evaluator, .. } = self;
-        let whole = PointView { tags: batch.group.tags(), time: batch.tmax, ..first };
-        let Some(slot) = states.slot_mut(whole, evaluator, out) else { return };
-        let Some((judgement, point)) = evaluator.judge_batch(batch, slot, whole, out) else {
-            return;
-        };
-
-        let subject = Subject { point, batch: Some(batch), is_late: out.timing().is_late() };
-        let event = evaluator.advance(slot, Input::Judged(judgement), subject, out);
-        self.correct_with(subject, out);
-        if let Some(event) = event {
-            self.evaluator.forward_batch(batch, &event, out);
-        }
+        self.drop_overdue_groups(&batch.group, batch.tmax, out);
+        self.among_groups(&batch.group, |node| node.judge_batch(batch, first, out));
     }
 
     fn barrier(&mut self, group: &Group, time: Time, out: &mut Out<'_>) {
-        for tracked in self.states.in_group_mut(group) {
-            self.evaluator.pass_time(&mut tracked.slot, time, out);
-        }
+        self.among_groups(group, |node| {
+            for tracked in node.states.in_group_mut(group) {
+                node.evaluator.pass_time(&mut tracked.slot, time, out);
+            }
+        });
         out.barrier(group, time);
     }
 
@@ -207,6 +231,7 @@ impl RunningNode for AlertNode {
             mistakes.take_failure(group);
         }
         if self.states.remove(group) {
+            self.note_level(group);
             out.delete_group(group);
         }
     }
@@ -262,10 +287,13 @@ impl RunningNode for AlertNode {
             self.states.iter_mut().for_each(|tracked| tracked.has_level = false);
         }
         self.register_inhibitions();
+        self.index_shared_ids();
     }
 
     fn forget_group(&mut self, id: &str, out: &mut Out<'_>) -> Option<Time> {
-        self.states.forget(id).map(|newest| out.plausible(newest))
+        let newest = self.states.forget(id)?;
+        self.index_shared_ids();
+        Some(out.plausible(newest))
     }
 
     fn needs_group(&self, group: &Group) -> bool {

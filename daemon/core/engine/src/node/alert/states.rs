@@ -178,6 +178,11 @@ impl States {
         }
     }
 
+    /// The state of a group that determines its alert id.
+    pub(super) fn of_group(&self, group: &Group) -> Option<&AlertState> {
+        self.groups.get(group)?.slot.as_deref()
+    }
+
     /// True if the alert of this point has had newer data. Other alerts of its group do not count.
     pub(super) fn is_late(&self, point: PointView<'_>, node: &Evaluator, timing: Timing) -> bool {
         let first = self.name.as_ref().unwrap_or(point.name);

@@ -4,6 +4,7 @@
 //! If a template fails, the event is sent with the default text, and the error is added to it.
 
 use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use alert::{Annotations, Details, Insertions, Level, ServerInfo, template_value};
@@ -45,6 +46,8 @@ pub(super) struct Templates {
     id_has_name: bool,
     /// The tags that the id depends on. An empty name stands for all tags.
     id_tags: Box<[String]>,
+    /// The id depends on the whole group, or on all tags.
+    pub(super) id_has_group: bool,
     message: Text,
     details: Text,
     annotations: Box<[(Str, Text)]>,
@@ -124,12 +127,18 @@ impl Templates {
             Ok((name.clone(), parse(name, &Some(text.clone()), "", Mode::Text)?))
         });
         Ok(Self {
+            id_has_group: matches!(id, Text::Default)
+                || reads
+                    .iter()
+                    .any(|(field, key)| field == "Group" || (field == "Tags" && key.is_empty())),
             id,
             id_has_name: reads.iter().any(|(field, _)| field == "Name"),
             id_tags: reads
                 .into_iter()
                 .filter(|(field, _)| field == "Tags")
                 .map(|(_, key)| key)
+                .collect::<BTreeSet<_>>()
+                .into_iter()
                 .collect(),
             message: parse("message", &alert.message, DEFAULT_MESSAGE, Mode::Text)?,
             details: parse("details", &alert.details, DEFAULT_DETAILS, Mode::Html)?,
@@ -173,6 +182,16 @@ impl Templates {
         };
         let is_named = !self.id_has_name || group.name().is_some() || same(usual, name);
         is_named && self.id_tags.iter().all(has_tag)
+    }
+
+    /// A hash of what the id takes from a group, if other groups can have the same id.
+    pub(super) fn shared_key(&self, group: &Group) -> Option<u64> {
+        let name = group.name().filter(|_| self.id_has_name);
+        let tags = group.tags();
+        let is_shared = (name != group.name() || tags.len() > self.id_tags.len())
+            && self.id_tags.iter().all(|key| tags.get(key).is_some());
+        let values = self.id_tags.iter().filter_map(|key| Some(&**tags.get(key)?));
+        is_shared.then(|| Group::hash_of(name, values))
     }
 
     /// Renders the id, which is never blank. A template gives a blank one if the point lacks its

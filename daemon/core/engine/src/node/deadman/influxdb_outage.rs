@@ -23,6 +23,9 @@ use crate::{ClockStep, Outage, USUAL_AGE};
 /// The field with the reason for the outage; empty if there is none.
 const REASON: &str = "influxdb";
 
+/// Tells the events about InfluxDB from those about silent groups.
+pub(super) const OUTAGE_ID_PREFIX: &str = "InfluxDB:";
+
 const MESSAGE: &str = "{{ if eq .Level \"OK\" }}InfluxDB is back, or points are arriving without it\
     {{ else }}InfluxDB is unavailable. Deadman alerts are on hold until it is back: {{ .Fields.influxdb }}{{ end }}";
 
@@ -66,7 +69,8 @@ impl OutageWatch {
         let Deadman { watched, interval, .. } = deadman.clone();
         let is_down =
             tick::parse_lambda(&format!("\"{REASON}\" != ''")).map_err(|e| e.to_string())?;
-        let id = Str::from(format!("InfluxDB:{watched} for task '{}'", start.settings.task_id));
+        let id =
+            Str::from(format!("{OUTAGE_ID_PREFIX}{watched} for task '{}'", start.settings.task_id));
         let audience = if alert.handlers.is_empty() { alert.topic.clone() } else { id.clone() };
         let about_influxdb = alert.with_same_receivers(is_down, id.clone(), MESSAGE.into());
         let fires_only_on_silence = deadman.fires_only_on_silence(alert);

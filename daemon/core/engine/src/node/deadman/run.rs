@@ -12,7 +12,7 @@ use alert::TopicLevels;
 use model::{Duration, Group, Str, Time};
 
 use super::Deadman;
-use super::influxdb_outage::OutageWatch;
+use super::influxdb_outage::{OUTAGE_ID_PREFIX, OutageWatch};
 use crate::graph::Out;
 use crate::message::GroupedPoint;
 use crate::node::alert::{Alert, AlertNode};
@@ -27,6 +27,8 @@ pub(crate) struct DeadmanNode {
     /// Judges the counts, and raises the alerts about silent groups.
     alert: AlertNode,
     outage: OutageWatch,
+    /// True if the script sets no `id`.
+    has_default_id: bool,
     /// Until a `deadman` gets its first point, its counts have no tags and raise an alert without
     /// tags. True if the next count with tags must end that alert, in case it is still firing.
     checks_no_data: bool,
@@ -40,12 +42,14 @@ impl DeadmanNode {
         start: &StartContext<'_>,
     ) -> Result<Self, String> {
         let defaults = &start.settings.deadman;
+        let has_default_id = alert.id.is_none();
         alert.id.get_or_insert_with(|| deadman.fill_in(&defaults.id));
         alert.message.get_or_insert_with(|| deadman.fill_in(&defaults.message));
         let alert = Arc::new(alert);
         Ok(Self {
             alert: AlertNode::start(Arc::clone(&alert), start)?,
             outage: OutageWatch::start(deadman, &alert, start)?,
+            has_default_id,
             checks_no_data: true,
         })
     }
@@ -73,6 +77,10 @@ impl DeadmanNode {
             Agreement::Always | Agreement::AfterData => Agreement::AfterData,
             Agreement::FedLocally => Agreement::FedLocally,
         };
+        self.outage.alert.keep_firing_ids(levels, |id| id.starts_with(OUTAGE_ID_PREFIX));
+        if self.has_default_id {
+            self.alert.keep_firing_ids(levels, |id| !id.starts_with(OUTAGE_ID_PREFIX));
+        }
         self.outage.alert.compare_levels(levels, agreement, out);
         self.alert.compare_levels(levels, agreement, out);
         if agreement == Agreement::FedLocally {

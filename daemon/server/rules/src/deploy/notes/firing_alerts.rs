@@ -33,8 +33,8 @@ pub(crate) async fn note_for_edit(tasks: &Tasks, new: &TaskDefinition) -> Option
         .map(|alerts| format!("this change ends {alerts}, which the task can no longer raise"));
     let staying = name_alerts(&staying).map(|alerts| {
         format!(
-            "the task now selects different points, so {alerts} will keep firing until a matching \
-             point arrives: if you don't expect one, run `kapacitor delete alerts ID`"
+            "the task now selects different points, so {alerts} will end if only other points \
+             arrive, and keep firing if none do: to end them now, run `kapacitor delete alerts ID`"
         )
     });
     ending.into_iter().chain(staying).reduce(|first, second| format!("{first}; {second}"))

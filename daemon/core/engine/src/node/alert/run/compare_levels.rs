@@ -199,7 +199,11 @@ impl AlertNode {
             let sent = evaluator.topics().find_map(|topic| out.topic_state(topic, &id));
             state.gained = sent.map_or_default(|sent| sent.origin.gained_tags);
         }
-        if level == difference.level || (level != Level::Ok && evaluator.is_inhibited(&state)) {
+        let is_outranked = level < self.highest_beside(subject.point.group);
+        if is_outranked
+            || level == difference.level
+            || (level != Level::Ok && evaluator.is_inhibited(&state))
+        {
             return None;
         }
         let duration = state.tracker.duration(out.plausible(subject.point.time));

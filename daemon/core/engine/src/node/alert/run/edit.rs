@@ -18,6 +18,9 @@ impl AlertNode {
             }
         }
 
+        if old.is_deadman() && old.id.is_none() {
+            self.keep_inherited_ids();
+        }
         self.adapt_expiry();
         if !self.is_observer {
             self.evaluator.shared_tags = None;
@@ -46,8 +49,10 @@ impl AlertNode {
     /// firing alerts whose data has stopped, which that history says little or nothing about.
     pub(crate) fn keep_silent_alerts(&mut self, old: &Self) {
         let has_added = self.states.keep_silent(&old.states);
+        self.rejections.clone_from(&old.rejections);
         if has_added {
             self.adapt_expiry();
+            self.index_shared_ids();
         }
     }
 }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use alert::{HandlerSpec, Level, Position, Positions, ServerInfo, Source};
 use model::{Batch, Str, Tags, Time};
 
+use super::former_ids::FormerIds;
 use super::refresh::LastText;
 use super::withheld::Withheld;
 use crate::Inhibitors;
@@ -44,6 +45,10 @@ pub(in crate::node::alert) struct Evaluator {
     pub(super) source: Source,
     pub(super) handlers: Box<[HandlerSpec]>,
     pub(super) inhibitors: Inhibitors,
+    /// See [`former_ids`](super::former_ids).
+    pub(super) former_ids: FormerIds,
+    /// Events below this level aren't sent: see [`shared_ids`](super::shared_ids).
+    pub(super) floor: Level,
     /// `None` until the first event.
     pub(super) positions: Option<Box<Positions>>,
     /// The events that are held back while the task reads its history; otherwise `None`.
@@ -93,6 +98,8 @@ impl Evaluator {
             source,
             handlers: handlers.into(),
             inhibitors: settings.inhibitors.clone(),
+            former_ids: FormerIds::default(),
+            floor: Level::Ok,
             positions: None,
             withheld: None,
             stateless_children: start.plan.stateless_children(start.name),
@@ -105,7 +112,17 @@ impl Evaluator {
     pub(in crate::node::alert) fn id(&self, point: PointView<'_>) -> Str {
         let mut texts = GroupTexts::new(point.group);
         let group = texts.group.clone();
-        self.templates.id(&self.template_data(point, &group), &mut texts, &mut Vec::new())
+        self.render_id(&self.template_data(point, &group), &mut texts, &mut Vec::new())
+    }
+
+    pub(super) fn render_id(
+        &self,
+        data: &TemplateData<'_>,
+        texts: &mut GroupTexts,
+        errors: &mut Vec<String>,
+    ) -> Str {
+        let former = self.former_ids.as_ref().and_then(|ids| ids.get(&texts.group));
+        former.cloned().unwrap_or_else(|| self.templates.id(data, texts, errors))
     }
 
     pub(super) fn template_data<'a>(

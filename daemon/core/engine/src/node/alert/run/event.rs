@@ -54,7 +54,7 @@ impl Evaluator {
         // both.
         let mut errors = Vec::new();
         let mut data = self.template_data(subject.point, &group);
-        let id = self.templates.id(&data, &mut state.texts, &mut errors);
+        let id = self.render_id(&data, &mut state.texts, &mut errors);
         let event = EventData { id: &id, level, duration };
         data.event = Some(event);
         let (message, insertions) = self.templates.message(&data, event, &mut errors);
@@ -107,6 +107,9 @@ impl Evaluator {
 
     /// Like [`Self::raise`], for an event whose position may have an earlier time than its data.
     pub(super) fn raise_at(&mut self, time: Time, mut body: Body, out: &mut Out<'_>) -> Arc<Body> {
+        if body.level < self.floor {
+            return Arc::new(body);
+        }
         body.position = self.next_position(&body.id, time, out);
         let body = Arc::new(body);
         match &mut self.withheld {

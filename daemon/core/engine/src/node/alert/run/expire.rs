@@ -4,7 +4,7 @@ use alert::{Body, Level, TopicLevels};
 use model::{Duration, Fields, Group, Time};
 use rustc_hash::FxHashSet;
 
-use super::life_cycle::Input;
+use super::life_cycle::{Ending, Input};
 use super::{AlertNode, Evaluator, Subject};
 use crate::graph::Out;
 use crate::message::PointView;
@@ -12,9 +12,12 @@ use crate::node::SourceActivity;
 use crate::node::alert::states::AlertState;
 
 impl AlertNode {
-    /// Restarts the timer of a group.
+    /// Notes that a group has data, which restarts its timer.
     #[inline]
     pub(super) fn note_data(&mut self, group: &Group, time: Time, out: &Out<'_>) {
+        if self.rejections.is_some() {
+            self.note_accepted(group);
+        }
         if let Some(limit) = self.evaluator.alert.expire {
             let expiry = self.expiry.get_or_insert_default();
             expiry.note_data(group, out.plausible(time), out.now(), limit);
@@ -81,9 +84,7 @@ impl AlertNode {
 
     /// Ends the alerts of the expired groups, and asks the task to forget these.
     pub(super) fn expire(&mut self, out: &mut Out<'_>) {
-        let Self { states, evaluator, expiry: Some(expiry), watched_dbrps, .. } = self else {
-            return;
-        };
+        let Self { evaluator, expiry: Some(expiry), watched_dbrps, .. } = self else { return };
         let Some(limit) = evaluator.alert.expire else { return };
         if let Some(dbrps) = watched_dbrps {
             expiry.check_database(out.now(), limit, |since| out.has_write_since(dbrps, since));
@@ -93,31 +94,34 @@ impl AlertNode {
         }
 
         for (group, newest) in expiry.search(limit) {
-            let alerts = states.in_group_mut(&group).filter_map(|tracked| tracked.slot.as_ref());
-            for last in alerts.map(|state| state.last.clone()).collect::<Vec<_>>() {
-                let point = PointView {
-                    name: &last.name,
-                    group: &group,
-                    tags: &last.tags,
-                    fields: &Fields::empty(),
-                    time: newest.plus(limit),
-                };
-                if let Some(slot) = states.slot_mut(point, evaluator, out) {
-                    evaluator.advance(slot, Input::NoData(limit), Subject::from_point(point), out);
-                }
-            }
+            self.end_group(&group, newest.plus(limit), Ending::NoData(limit), out);
             out.forget_group(group);
         }
+    }
+
+    /// Ends the alerts of a group at this time, without any data.
+    pub(super) fn end_group(&mut self, group: &Group, time: Time, why: Ending, out: &mut Out<'_>) {
+        self.among_groups(group, |Self { states, evaluator, .. }| {
+            let alerts = states.in_group_mut(group).filter_map(|tracked| tracked.slot.as_ref());
+            for last in alerts.map(|state| state.last.clone()).collect::<Vec<_>>() {
+                let (name, tags, fields) = (&last.name, &last.tags, &Fields::empty());
+                let point = PointView { name, group, tags, fields, time };
+                if let Some(slot) = states.slot_mut(point, evaluator, out) {
+                    evaluator.advance(slot, Input::End(why), Subject::from_point(point), out);
+                    *slot = None;
+                }
+            }
+        });
     }
 }
 
 impl Evaluator {
-    /// Stops an expired alert from inhibiting, and ends it in the topics if it is firing there.
-    pub(super) fn end_expired(
+    /// Stops an alert from inhibiting, and ends it in the topics if it is firing there.
+    pub(super) fn end(
         &mut self,
         state: &mut AlertState,
         point: PointView<'_>,
-        limit: Duration,
+        why: Ending,
         out: &mut Out<'_>,
     ) {
         self.inhibit(state, false);
@@ -129,10 +133,18 @@ impl Evaluator {
         let subject = Subject::from_point(PointView { time, ..point });
         // The templates may fail without fields, and their texts are replaced.
         let (body, _) = self.render(state, state.tracker.duration(time), subject);
-        let mut body = body.ended(&format!("no data received for {limit}"));
+        let (why, position_time) = match why {
+            Ending::NoData(limit) => (format!("no data received for {limit}"), time),
+            // Members apply an edit at different times, but must agree on the position.
+            Ending::Rejected => {
+                let why = format!("an edit of the task {} has filtered out its points", self.task);
+                (why, state.tracker.last().plus(Duration(1)))
+            }
+        };
+        let mut body = body.ended(&why);
         if let Some(sent) = self.topics().find_map(|topic| out.topic_state(topic, &body.id)) {
             body.data.annotations = sent.origin.annotations;
         }
-        self.raise(Body { quiet: self.alert.no_recoveries, ..body }, out);
+        self.raise_at(position_time, Body { quiet: self.alert.no_recoveries, ..body }, out);
     }
 }

@@ -72,8 +72,16 @@ pub(super) enum Input {
     /// The conditions have judged a point or a batch. A [barrier](super::barrier) repeats the last
     /// judgement when a timer is due.
     Judged(Judgement),
-    /// The alert's group has had no data for this long, which is the limit of `.expire()`.
+    End(Ending),
+}
+
+/// Why an alert ends although its conditions haven't found it OK.
+#[derive(Clone, Copy)]
+pub(super) enum Ending {
+    /// Its group has had no data for this long, which is the limit of `.expire()`.
     NoData(Duration),
+    /// Since an edit, a filter [rejects](super::rejected) all points of its group.
+    Rejected,
 }
 
 impl Evaluator {
@@ -93,8 +101,8 @@ impl Evaluator {
         let judgement = match input {
             Input::Judged(judgement) => judgement,
             // Any phase → expired.
-            Input::NoData(limit) => {
-                self.end_expired(state, point, limit, out);
+            Input::End(why) => {
+                self.end(state, point, why, out);
                 return None;
             }
         };

@@ -1,0 +1,90 @@
+//! Ends the alerts whose points keep arriving after an edit, but are all rejected by its filters.
+//!
+//! A filter on a field can't be decided from an alert's tags, so only later points can tell.
+//! Silence decides nothing.
+
+use model::{Dimensions, Duration, Group, Time};
+use rustc_hash::FxHashMap;
+
+use super::AlertNode;
+use super::life_cycle::Ending;
+use crate::graph::Out;
+use crate::message::PointView;
+use crate::node::alert::last_data::MISSED_STEPS;
+
+/// The points of a group must be rejected for this long, and for three of its usual steps.
+const MIN_TIME: Duration = Duration::from_secs(45);
+
+#[derive(Clone)]
+pub(super) struct Rejections {
+    /// The ids of the nodes that filter the alert's points.
+    filters: Vec<usize>,
+    /// The ways in which `groups` are grouped. There are several only with `groupBy(*)`.
+    dimensions: Vec<Dimensions>,
+    /// The groups that were firing at the edit, and have had no data since.
+    groups: FxHashMap<Group, Rejected>,
+}
+
+#[derive(Clone, Default)]
+struct Rejected {
+    /// The wall-clock time at which the first point was rejected.
+    since: Option<Time>,
+    /// The time of the newest rejected point.
+    newest: Option<Time>,
+    /// The number of different times.
+    count: i64,
+    /// How long the rejections must last.
+    limit: Duration,
+}
+
+impl AlertNode {
+    /// Starts to watch which points of the firing alerts these nodes reject.
+    pub(crate) fn watch_rejections(&mut self, filters: Vec<usize>) {
+        let mut watch =
+            Rejections { filters, dimensions: Vec::new(), groups: FxHashMap::default() };
+        for (group, tracked) in self.states.iter() {
+            let Some(state) = tracked.slot.as_ref().filter(|state| state.values.id().is_some())
+            else {
+                continue;
+            };
+            let limit = state.last.usual_silence().max(MIN_TIME);
+            watch.groups.insert(group.clone(), Rejected { limit, ..Rejected::default() });
+            if !watch.dimensions.contains(group.dimensions()) {
+                watch.dimensions.push(group.dimensions().clone());
+            }
+        }
+        self.rejections = (!watch.groups.is_empty()).then(|| Box::new(watch));
+    }
+
+    pub(crate) fn watches_rejections(&self) -> bool {
+        self.rejections.is_some()
+    }
+
+    /// Stops watching a group.
+    pub(super) fn note_accepted(&mut self, group: &Group) {
+        self.rejections.take_if(|watch| {
+            watch.groups.remove(group);
+            watch.groups.is_empty()
+        });
+    }
+
+    /// Call this when the condition of the node with the id `filter` is false for a point.
+    pub(crate) fn note_rejected(&mut self, filter: usize, point: PointView<'_>, out: &mut Out<'_>) {
+        let Some(watch) = self.rejections.as_mut().filter(|watch| watch.filters.contains(&filter))
+        else {
+            return;
+        };
+        let mut groups = watch.dimensions.iter().map(|by| Group::new(by, point.name, point.tags));
+        let Some(group) = groups.find(|group| watch.groups.contains_key(group)) else { return };
+        let rejected = watch.groups.get_mut(&group).expect("it was just found");
+        let since = *rejected.since.get_or_insert(out.now());
+        if rejected.newest < Some(point.time) {
+            rejected.newest = Some(point.time);
+            rejected.count += 1;
+        }
+        if rejected.count >= MISSED_STEPS && out.now().since(since) >= rejected.limit {
+            self.note_accepted(&group);
+            self.end_group(&group, out.plausible(point.time), Ending::Rejected, out);
+        }
+    }
+}
