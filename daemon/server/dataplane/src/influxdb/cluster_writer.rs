@@ -69,11 +69,6 @@ impl ClusterWriter {
         let _ = self.messages.send(Message::Write(task.clone(), write));
     }
 
-    /// Writes points that no other member has.
-    pub(crate) fn write_here(&self, task: &Str, write: Write) {
-        self.writer.write(task, write);
-    }
-
     /// Writes the buffered points of a task whose state another member has copied from here. That
     /// member may be the writer, and will not produce the points that led to this state.
     pub(crate) fn write_buffered(&self, task: &Str) {

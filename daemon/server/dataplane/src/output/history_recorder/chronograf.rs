@@ -12,7 +12,7 @@ use model::line_protocol::{LineParts, Precision, render_row};
 use model::{Str, Value};
 use notify::AlertRecord;
 
-use crate::influxdb::cluster_writer::ClusterWriter;
+use crate::influxdb::write::Writer;
 
 pub(crate) const DATABASE: &str = "chronograf";
 
@@ -45,10 +45,10 @@ pub(crate) fn points(events: &[alert::Event]) -> Option<Write> {
 
 /// Writes the end of an alert that its task hasn't raised. The task may be gone, so it isn't up to
 /// the task's writer.
-pub fn write_ending(writer: &ClusterWriter, body: Arc<Body>) {
+pub fn write_ending(writer: &Arc<Writer>, body: Arc<Body>) {
     let task = body.data.task.clone();
     if let Some(write) = points(&[alert::Event::new(Str::default(), body)]) {
-        writer.write_here(&task, write);
+        writer.write(&task, write);
     }
 }
 
