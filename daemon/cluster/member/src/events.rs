@@ -38,6 +38,7 @@ mod states;
 mod task_edit;
 mod task_endings;
 mod tasks;
+mod undecided;
 mod unrouted;
 
 use std::collections::{BTreeMap, VecDeque};
@@ -69,6 +70,7 @@ use retries::FailingMessages;
 use script_changes::EditedScripts;
 use shared_ids::SharedIds;
 use states::States;
+use undecided::Undecided;
 use unrouted::UnroutedAlerts;
 
 #[derive(Debug)]
@@ -98,6 +100,7 @@ pub(crate) struct Events {
     tasks: LocalTasks,
     availability: Availability,
     corrections: Corrections,
+    undecided: Undecided,
 
     // What an event changes, and which handlers get it.
     states: States,
@@ -134,6 +137,7 @@ impl Events {
             tasks: LocalTasks::default(),
             availability: Availability::new(me, config.task_members > 0),
             corrections: Corrections::default(),
+            undecided: Undecided::default(),
             states: States::new(config),
             handlers: Handlers::default(),
             publisher: Publisher::default(),
@@ -249,6 +253,7 @@ impl Events {
             // Retries wait for the end of a hold, too.
             self.order.held_until(),
             self.corrections.due(),
+            self.undecided_timeout(),
             self.forwarding_timeout(),
         ];
         timeouts.into_iter().flatten().min()
@@ -260,6 +265,7 @@ impl Events {
             self.delivery.handle_timeout(now);
         }
         self.shared_ids.drop_outdated(&self.order);
+        self.raise_decided();
         self.send_due_corrections();
         self.dedup.handle_timeout(now, &self.order);
         self.probe_receivers();

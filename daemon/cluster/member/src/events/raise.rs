@@ -16,6 +16,7 @@ use crate::persist::Record;
 impl Events {
     /// Takes an event or a refresh of a local task.
     pub(crate) fn raise(&mut self, event: Event) {
+        let Some(event) = self.hold_undecided(event) else { return };
         if self.order.is_ready_only_elsewhere(&event) {
             self.counters.warming_up += u64::from(!event.is_refresh);
         } else if event.is_refresh {

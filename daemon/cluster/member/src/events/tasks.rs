@@ -43,6 +43,7 @@ impl Events {
 
     pub(crate) fn set_progress(&mut self, id: &Str, progress: TaskProgress) {
         if let Some(task) = self.order.task(self.me, id).filter(|task| task.progress != progress) {
+            self.restart_undecided(id, task.progress.is_ready() && !progress.is_ready());
             self.order.put_local_task(id, task.version, progress);
             self.tasks_changed([id.clone()]);
         }
@@ -96,6 +97,7 @@ impl Events {
             self.tasks_changed([]);
         }
         let Some(topics) = self.tasks.stop(id) else { return Vec::new() };
+        self.restart_undecided(id, false);
         self.order.stop_local_task(id);
         self.effects.push_back(Effect::TasksChanged);
         for topic in &topics {

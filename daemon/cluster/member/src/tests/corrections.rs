@@ -92,6 +92,27 @@ fn only_the_first_member_corrects_unless_another_one_has_newer_points_of_its_own
 }
 
 #[test]
+fn events_count_if_their_task_has_lost_its_history_on_all_members_at_once() {
+    for (on, is_ready_again, expect) in
+        [(&ALL[..], false, &[Critical, Warning][..]), (&[0, 1], false, &[]), (&[0], true, &[])]
+    {
+        let mut world = cluster();
+        for n in on {
+            world.input(*n, Input::TaskProgressed("t".into(), TaskProgress::WARMING_UP));
+            world.input(*n, Input::Raise(alert(1, Critical)));
+        }
+        world.run(SECOND / 10);
+        for n in on {
+            world.input(*n, Input::Raise(alert(2, Warning)));
+            if is_ready_again {
+                world.input(*n, Input::TaskProgressed("t".into(), TaskProgress::READY));
+            }
+        }
+        assert_eq!(sent(&mut world), expect, "{on:?}");
+    }
+}
+
+#[test]
 fn a_correction_gives_way_to_the_next_event() {
     let mut world = cluster();
     raise(&mut world, &ALL, &alert(1, Critical));
