@@ -306,7 +306,7 @@ impl Client {
             Login::Open => request,
             Login::Basic { user, password } => request.basic_auth(user, Some(password)),
             Login::Token(token) => {
-                request.header("Authorization", format!("Token {}", token.trim()))
+                request.header("Authorization", format!("Token {}", token.trim()).into_bytes())
             }
         };
         let (client, request) = request.build_split();

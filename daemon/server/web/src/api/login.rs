@@ -391,7 +391,8 @@ mod tests {
         ] {
             let mut headers = HeaderMap::new();
             if !header.is_empty() {
-                headers.insert(header::AUTHORIZATION, header.parse().expect("a header"));
+                headers
+                    .insert(header::AUTHORIZATION, header.as_bytes().try_into().expect("a header"));
             }
             let uri = format!("/kapacitor/v1/tasks{query}").parse().expect("a URI");
             assert_eq!(Credentials::from_request(&headers, &uri), expect, "{header} {query}");

@@ -120,7 +120,7 @@ pub(crate) fn text(content_type: &'static str, body: impl Into<Body>) -> Respons
 
 /// Adds hints for the user, one header each.
 pub(super) fn with_notes(mut to: Response, notes: impl IntoIterator<Item = String>) -> Response {
-    for note in notes.into_iter().filter_map(|note| HeaderValue::try_from(note).ok()) {
+    for note in notes.into_iter().filter_map(|note| HeaderValue::from_bytes(note.as_bytes()).ok()) {
         to.headers_mut().append("x-kapacitor-note", note);
     }
     to

@@ -242,7 +242,8 @@ pub(crate) fn build(client: &reqwest::Client, http: Http) -> Result<reqwest::Req
     let mut headers = HeaderMap::new();
     for (name, value) in &http.headers {
         let name = HeaderName::try_from(name).map_err(|e| format!("header {name:?}: {e}"))?;
-        let value = HeaderValue::try_from(value).map_err(|e| format!("header {name}: {e}"))?;
+        let value =
+            HeaderValue::from_bytes(value.as_bytes()).map_err(|e| format!("header {name}: {e}"))?;
         headers.insert(name, value);
     }
     request.headers(headers).body(http.body).build().map_err(causes)

@@ -86,7 +86,7 @@ mod tests {
             let mut headers = HeaderMap::new();
             headers.insert("x-forwarded-for", forwarded.parse().expect("a header"));
             for name in names {
-                headers.append("x-user", name.parse().expect("a header"));
+                headers.append("x-user", name.as_bytes().try_into().expect("a header"));
             }
             let peer = peer.parse().expect("an address");
             let found = (proxies.user(peer, &headers), proxies.client(peer, &headers).to_string());

@@ -28,6 +28,15 @@ async fn answer(
     }
 }
 
+#[test]
+fn a_header_can_have_any_letters_but_no_line_break() {
+    let client = open(&Tls::default(), &Guard::default(), &Arc::default(), 0).unwrap();
+    let with =
+        |value| build(&client, Http::text("", "http://r", String::new()).header("X-Site", value));
+    assert_eq!(with("Zürich").unwrap().headers()["x-site"].as_bytes(), "Zürich".as_bytes());
+    assert!(with("a\r\nX-Other: b").is_err());
+}
+
 #[tokio::test]
 async fn a_request_arrives_as_it_is_or_has_failed() {
     let heard = Heard::default();
