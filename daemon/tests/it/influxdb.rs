@@ -191,7 +191,7 @@ async fn the_alert_history_has_the_ends_that_no_point_has_caused() {
     until("both alerts fire", async || same(&rows("CRITICAL"), &2)).await;
 
     for member in &members {
-        member.ask("DELETE", "/kapacitor/v1/tasks/cpu", "").await;
+        member.ask("DELETE", "/tasks/cpu", "").await;
     }
     until("both alerts have ended", async || same(&rows("OK"), &2)).await;
 }
