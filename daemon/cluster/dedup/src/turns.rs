@@ -191,6 +191,11 @@ impl Dedup {
             self.total_size.bytes += event.weight();
             let new = || Queue::new(event.topic.clone(), handler.clone(), now);
             let queue = self.queues.entry(id).or_insert_with(new);
+            // A recovery is due at once although a silence holds the earlier events back. All
+            // members then count their turns from here.
+            if cluster.next(queue.events.values()).is_some_and(|next| next.not_before > now) {
+                queue.last_activity = now;
+            }
             queue.events.insert(position, Waiting { event: Arc::clone(event), since: now });
         }
         if let Some(queue) = self.queues.get_mut(&id)

@@ -83,6 +83,17 @@ impl HandlerChange {
         }
     }
 
+    /// The level that the new receiver is taken to have before an event. A pager may have the
+    /// incident from another handler, or may not. A firing level other than the event's is safe in
+    /// both cases: after a silence, it still gets either the alert or its recovery.
+    pub fn assumed_level(&self, event: &Event) -> Level {
+        match event.body.level {
+            _ if !self.new.as_ref().is_some_and(|new| new.keeps_incidents()) => Level::Ok,
+            Level::Info => Level::Warning,
+            _ => Level::Info,
+        }
+    }
+
     /// True if the handler has gained `notify`, and continues the incident of a firing alert.
     pub fn adopts(&self, state: &Event) -> bool {
         let continues = |new: &Arc<Handler>| new.policy().is_some() && !new.has_groups();

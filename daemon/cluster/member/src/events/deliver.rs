@@ -151,6 +151,9 @@ impl Events {
             return Ok(event);
         }
 
+        if queued.farewell().is_some() {
+            self.pass_incident_on(&attempt.handler, handler, &event);
+        }
         let has_left = queued.farewell().is_some()
             || (queued.group.is_none() && queued.body.level != Level::Ok);
         let context = Context::new(self.now, &self.handlers, &self.states, &self.order);

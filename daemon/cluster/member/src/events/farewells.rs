@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use alert::{Event, Farewell, GroupKey, HandlerName};
+use alert::{Event, Farewell, GroupKey, HandlerName, Level};
 use dedup::{QueueId, Waiting};
 use notify::{Attempt, Destination, End, Finished, Handler, Persistence};
 
@@ -76,6 +76,29 @@ impl Events {
         let context = Context::new(self.now, &self.handlers, &self.states, &self.order);
         let message = self.group_messages.compose_farewell(context, key, policy, farewell);
         message.map(Arc::new).ok_or_else(|| skipped("the receiver has no incident"))
+    }
+
+    /// Lets a handler with `notify` continue an incident that the `old` one is about to end, as after
+    /// a rename. Its timers or a silence may hold its own first message back for a long time.
+    pub(super) fn pass_incident_on(&mut self, name: &HandlerName, old: &Handler, end: &Event) {
+        let id = &end.body.id;
+        let reporter = self.group_messages.reporter();
+        let successors = self.handlers.iter().filter(|new| {
+            new.destination() == old.destination() && new.policy().is_some() && !new.has_groups()
+        });
+        let report = successors.filter(|new| new.name() != *name).find_map(|new| {
+            let name = new.name();
+            let state = self.states.last_event(&name.topic, id).filter(|state| new.holds(state))?;
+            let known = reporter.report(GroupKey::new(&name.topic, &name.handler, id));
+            let is_new =
+                end.previous != Level::Ok && known.is_none_or(|known| known.level() == Level::Ok);
+            is_new.then(|| reporter.adopted_report(self.now.wall, &name, &state.at(end.previous)))
+        });
+        if let Some(report) = report {
+            let key = report.group_key();
+            self.merge_report(report);
+            self.effects.push_back(Effect::PushReport(key));
+        }
     }
 
     pub(super) fn farewell_finished(&mut self, finished: &Finished) {

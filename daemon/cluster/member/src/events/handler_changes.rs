@@ -181,7 +181,7 @@ impl Events {
         }
         if let Some(first) = alert.first_redirected().filter(|_| change.is_move()) {
             // A silence would otherwise drop a level that only the old receiver has.
-            let first = Event { previous: Level::Ok, ..Event::clone(first) };
+            let first = Event { previous: change.assumed_level(first), ..Event::clone(first) };
             self.dedup.replace(self.now.elapsed, queue, first, &self.order);
         }
 
@@ -193,7 +193,7 @@ impl Events {
         let reported = report.map_or(Level::Ok, alert::Report::level);
         if change.resends(state, reported) && !alert.is_level_waiting() {
             last = last.next(last.time);
-            let event = Event { previous: Level::Ok, ..placed(state, last) };
+            let event = Event { previous: change.assumed_level(state), ..placed(state, last) };
             self.enqueue(&Arc::new(event), vec![name.handler.clone()], None);
         } else if change.adopts(state) && is_told && self.dedup.done(queue) != Position::FIRST {
             self.merge_report(reporter.adopted_report(self.now.wall, name, state));

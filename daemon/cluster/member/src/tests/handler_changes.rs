@@ -33,6 +33,7 @@ fn spec(topic: &str, id: &str, text: &str) -> HandlerSpec {
     for feature in &words[2..] {
         match *feature {
             "notify" => spec["notify"] = json!({}),
+            "late" => spec["notify"] = json!({"after": "30s"}),
             "grouped" => spec["notify"] = json!({"group-by": [], "wait": 0, "interval": 0}),
             lambda if lambda.contains('(') => spec["match"] = json!(lambda),
             matcher => spec["match"] = json!([matcher]),
@@ -257,6 +258,8 @@ fn a_handler_that_is_defined_again_or_renamed_resolves_nothing() {
         ("pager a", "h", "pager b", "x OK to a, x CRITICAL to b"),
         ("post a notify", "h", "post a notify", ""),
         ("post a notify", "renamed", "post a notify", "x CRITICAL to a"),
+        ("pager a late", "renamed", "pager a late", ""),
+        ("pager a", "renamed", "pager a late", ""),
         ("post a notify", "h", "post b notify", "x OK to a, x CRITICAL to b"),
         ("post a notify", "other", "post b notify", "x CRITICAL to b, x OK to a"),
         ("post a notify", "other", "post a grouped", "cpu/other CRITICAL to a, x OK to a"),
@@ -266,6 +269,29 @@ fn a_handler_that_is_defined_again_or_renamed_resolves_nothing() {
         world.run(SECOND);
         define(&mut world, 0, id, new);
         assert_eq!(sent(&mut world), expect, "{old}, then {id}: {new}");
+    }
+}
+
+#[test]
+fn an_incident_that_another_handler_takes_over_during_a_silence_gets_its_recovery() {
+    for (new, recovers, expect) in [
+        ("pager a", true, "x OK to a"),
+        ("pager a notify", true, "x OK to a"),
+        ("pager b", false, "x OK to a, x CRITICAL to b"),
+    ] {
+        for members in [1, 3] {
+            let mut world = firing(members, "pager a", Critical);
+            let silence = super::silences::silence("s", world.now + 2 * MINUTE);
+            world.command(0, Command::Share(vec![silence])).expect("shared");
+            define(&mut world, 0, "renamed", new);
+            define(&mut world, 0, "h", "");
+            world.run(15 * SECOND);
+            if recovers {
+                raise(&mut world, "x", Level::Ok);
+            }
+            world.run(2 * MINUTE);
+            assert_eq!(sent(&mut world), expect, "{new}, {members} members");
+        }
     }
 }
 

@@ -14,7 +14,7 @@ const SECOND: Duration = Duration::from_secs(1);
 const LENGTH: Duration = Duration::from_mins(10);
 
 /// A silence of the topic `cpu` that ends at this time of the world.
-fn silence(id: &str, end: Duration) -> (RegisterKey, Option<Str>) {
+pub(super) fn silence(id: &str, end: Duration) -> (RegisterKey, Option<Str>) {
     let selector = Selector { topic: "cpu".to_owned(), ..Selector::default() };
     let end = Time(EPOCH + end.as_nanos() as i64);
     let silence = Silence { id: id.to_owned(), selector, end, ..Silence::default() };
