@@ -49,7 +49,7 @@ struct Run {
 }
 
 fn spec(topic: &str, id: &str, moves: usize) -> HandlerSpec {
-    let options = json!({"url": format!("http://r{moves}")});
+    let options = json!({"url": format!("http://{id}-{moves}")});
     let mut spec = json!({"id": id, "topic": topic, "kind": "post", "options": options});
     if id == "notify" {
         spec["notify"] = json!({});
@@ -68,7 +68,7 @@ impl Run {
         world.respond = Some(Box::new(move |now, attempt, handler| {
             let mut receivers = shared.borrow_mut();
             let receiver = receivers.get_mut(&*attempt.handler.handler).expect("a known handler");
-            if handler.spec().options == spec("", "", receiver.moves).options {
+            if handler.spec().options == spec("", &handler.spec().id, receiver.moves).options {
                 return receiver.respond(now, &attempt.event);
             }
             // An earlier receiver fails whenever the current one does.
