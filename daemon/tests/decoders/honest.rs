@@ -240,6 +240,8 @@ fn body() -> Body {
         reading: None,
         why_ended: None,
         insertions: Insertions::default(),
+        key_with_rule: None,
+        default_id: None,
         source: Source::for_node(None, "t", "alert2"),
         position: POSITION,
     }

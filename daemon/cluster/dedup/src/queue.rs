@@ -12,14 +12,14 @@ use xxhash_rust::xxh3::xxh3_128;
 use crate::message::{Message, Offer};
 use crate::turns::{Cluster, Failures};
 
-/// Identifies a queue on all members: a hash of topic, event id, source, task version and handler.
+/// Identifies a queue on all members: a hash of topic, alert key, source, task version and handler.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct QueueId(pub u128);
 
 impl QueueId {
     pub fn new(event: &Event, handler: &str) -> Self {
         let mut bytes = Vec::with_capacity(160);
-        for text in [&*event.topic, &*event.body.id, &**event.body.source.name(), handler] {
+        for text in [&*event.topic, &**event.body.key(), &**event.body.source.name(), handler] {
             bytes.extend_from_slice(&(text.len() as u32).to_le_bytes());
             bytes.extend_from_slice(text.as_bytes());
         }

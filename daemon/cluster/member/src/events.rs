@@ -30,6 +30,7 @@ mod raise;
 mod refresh;
 mod reports;
 mod retries;
+mod rivals;
 mod script_changes;
 mod shared_ids;
 mod slow_members;
@@ -67,6 +68,7 @@ use history_records::WaitingEvents;
 use local_tasks::LocalTasks;
 use overtaken::RecentDeliveries;
 use retries::FailingMessages;
+use rivals::Rivals;
 use script_changes::EditedScripts;
 use shared_ids::SharedIds;
 use states::States;
@@ -101,6 +103,7 @@ pub(crate) struct Events {
     availability: Availability,
     corrections: Corrections,
     undecided: Undecided,
+    rivals: Rivals,
 
     // What an event changes, and which handlers get it.
     states: States,
@@ -138,6 +141,7 @@ impl Events {
             availability: Availability::new(me, config.task_members > 0),
             corrections: Corrections::default(),
             undecided: Undecided::default(),
+            rivals: Rivals::default(),
             states: States::new(config),
             handlers: Handlers::default(),
             publisher: Publisher::default(),
@@ -290,6 +294,7 @@ impl Events {
         if changed.is_empty() {
             return false;
         }
+        self.rivals.set_peers_up(self.order.peers());
         self.order_changed(|id| changed.contains(&id));
         true
     }
@@ -372,6 +377,7 @@ impl Events {
             self.delivery.set_parallel(&handler.name(), handler.parallel());
         }
         self.order.set_members([(self.me, true)].into());
+        self.rivals.set_peers_up(self.order.peers());
         self.set_leaving(false);
         self.effects.push_back(Effect::Write(Record::Forget));
         for PendingEvent { event, handler, .. } in local {

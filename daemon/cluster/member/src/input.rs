@@ -182,6 +182,8 @@ pub struct TaskStarted {
     /// Hash of the script and vars. Two members run the same task only if the versions are equal.
     pub version: u64,
     pub progress: TaskProgress,
+    /// Its alert nodes that keep the default ID.
+    pub default_ids: Vec<Arc<alert::DefaultId>>,
 }
 
 /// What becomes of the alerts of a task whose definition has changed.
@@ -221,8 +223,9 @@ impl std::fmt::Debug for OutOfReach {
 /// Alerts that end although no task has found them OK.
 #[derive(Clone, Debug)]
 pub struct Ending {
-    /// Topics and ids. Those that are not firing are skipped.
-    pub alerts: BTreeSet<(Str, Str)>,
+    /// The topic, the ID and the source of each. Without a source, all alerts with the ID end. Those
+    /// that are not firing are skipped.
+    pub alerts: BTreeSet<(Str, Str, Option<alert::Source>)>,
     /// The inline handlers of their tasks, as in [`TaskStarted`].
     pub inline: BTreeMap<Str, Vec<HandlerSpec>>,
     /// Completes the message "ID has ended: …".

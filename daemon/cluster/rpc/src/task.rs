@@ -2,6 +2,7 @@
 
 use std::cmp::Reverse;
 
+use alert::DefaultId;
 use bytes::Bytes;
 use model::{BootGeneration, MemberId, Str, Time};
 use serde::{Deserialize, Serialize};
@@ -20,6 +21,18 @@ pub struct TaskList {
     /// True if the member is about to stop or to be removed, its disk fails, or InfluxDB fails
     /// only for it. It then wants others to take its tasks over.
     pub is_leaving: bool,
+    /// The newest [behaviour](TaskList::BEHAVIOUR) that the member has.
+    #[serde(default)]
+    pub behaviour: u32,
+    /// Of the running rules that keep the default ID, two for each measurement and grouping.
+    #[serde(default)]
+    pub default_ids: Vec<DefaultId>,
+}
+
+impl TaskList {
+    /// Counts the releases that have changed which events a task raises, or the keys that receivers
+    /// see. Such a change starts once all members that are up announce it.
+    pub const BEHAVIOUR: u32 = 1;
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

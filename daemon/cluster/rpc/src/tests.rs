@@ -89,6 +89,8 @@ fn state() -> TopicState {
             reading: None,
             why_ended: None,
             insertions: Insertions::default(),
+            key_with_rule: None,
+            default_id: None,
             time: Time(1),
             level: Level::Warning,
             message: "m".into(),
@@ -153,7 +155,13 @@ fn rows() -> SharedRows {
         reports: Vec::new(),
         positions: vec![(QueueId(7), position())],
         registers: vec![register()],
-        tasks: Some(TaskList { version: (BootGeneration(7), 1), tasks, failed, is_leaving }),
+        tasks: Some(TaskList {
+            version: (BootGeneration(7), 1),
+            tasks,
+            failed,
+            is_leaving,
+            ..TaskList::default()
+        }),
         states: vec![state()],
     }
 }

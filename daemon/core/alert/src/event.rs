@@ -2,14 +2,15 @@
 
 mod cut;
 
+use std::borrow::Cow;
 use std::sync::Arc;
 
 use model::{Duration, Fields, Str, Tags, Time};
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    AlertGroup, Annotations, ConditionValues, Details, EventState, Insertions, Level, Position,
-    Reading, Series, SeriesRow, Source,
+    AlertGroup, Annotations, ConditionValues, DefaultId, Details, EventState, Insertions, Level,
+    Position, Reading, Series, SeriesRow, Source, split_key,
 };
 pub(crate) use cut::pair_weight;
 pub use cut::{MAX_EVENT_BYTES, head, text_of};
@@ -98,6 +99,12 @@ pub struct Body {
     /// The values that a template has inserted into the message.
     #[serde(default)]
     pub insertions: Insertions,
+    /// The alert's [key](Body::key), if that names its rule.
+    #[serde(default)]
+    pub key_with_rule: Option<Str>,
+    /// Set by a node that keeps the default ID, so that its member can choose the key.
+    #[serde(skip)]
+    pub default_id: Option<Arc<DefaultId>>,
 }
 
 /// The data that caused an event.
@@ -182,7 +189,7 @@ impl Event {
     }
 
     /// The event that a state came from, without the fields of its point.
-    pub fn from_state(topic: Str, id: Str, position: Position, state: EventState) -> Self {
+    pub fn from_state(topic: Str, key: Str, position: Position, state: EventState) -> Self {
         let EventState {
             time,
             level,
@@ -228,7 +235,7 @@ impl Event {
 
         let details = Details::from_html(details);
         let body = Body {
-            id,
+            id: key.clone(),
             message,
             details,
             time,
@@ -241,8 +248,10 @@ impl Event {
             reading,
             why_ended,
             insertions,
+            key_with_rule: None,
+            default_id: None,
         };
-        Self { hops, version, level_since, ..Self::new(topic, Arc::new(body)) }
+        Self { hops, version, level_since, ..Self::new(topic, Arc::new(body.with_key(key))) }
     }
 
     /// The same event for another topic, or `None` after [`MAX_HOPS`] hops.
@@ -259,6 +268,13 @@ impl Event {
         let mut event = self.clone();
         Arc::make_mut(&mut event.body).level = level;
         event
+    }
+
+    /// Sets the result of [`Topics::key_for`](crate::Topics::key_for).
+    pub fn set_key(&mut self, key_with_rule: Option<Str>) {
+        if self.body.key_with_rule != key_with_rule {
+            Arc::make_mut(&mut self.body).key_with_rule = key_with_rule;
+        }
     }
 
     /// See [`Forced::farewell`].
@@ -301,12 +317,40 @@ impl Event {
             + body.data.annotations.weight()
             + body.reading.as_deref().map_or(0, Reading::weight)
             + body.why_ended.as_deref().map_or(0, str::len)
+            + body.key_with_rule.as_deref().map_or(0, str::len)
             + body.insertions.weight()
             + rows
     }
 }
 
 impl Body {
+    /// Identifies the alert in its topic. See [`join_key`](crate::join_key).
+    pub fn key(&self) -> &Str {
+        self.key_with_rule.as_ref().unwrap_or(&self.id)
+    }
+
+    /// The rule in its key, or an empty text.
+    pub fn rule(&self) -> &str {
+        self.key_with_rule.as_deref().map_or("", |key| split_key(key).1)
+    }
+
+    /// Identifies the alert's incident at a receiver: `ID` or `ID@RULE`.
+    pub fn incident_key(&self) -> Cow<'_, str> {
+        match self.rule() {
+            "" => Cow::Borrowed(&self.id),
+            rule => Cow::Owned(format!("{}@{rule}", self.id)),
+        }
+    }
+
+    /// Sets the key, and the ID that is part of it.
+    #[must_use]
+    pub fn with_key(self, key: Str) -> Self {
+        match split_key(&key) {
+            (_, "") => Self { id: key, key_with_rule: None, ..self },
+            (id, _) => Self { id: id.into(), key_with_rule: Some(key.clone()), ..self },
+        }
+    }
+
     /// Marks an OK event that no data has caused. Its texts become `ID has ended: WHY`.
     pub fn ended(self, why: &str) -> Self {
         let message = format!("{} has ended: {why}", self.id);

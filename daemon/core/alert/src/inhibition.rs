@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use model::Str;
 
-use crate::{AlertTags, Data, Event, EventOrigin, Inhibit, Level, Source};
+use crate::{AlertTags, Data, Event, EventOrigin, Inhibit, Level, Source, split_key};
 
 /// What inhibition sees of an alert, as a cause or as a symptom.
 #[derive(Clone, Copy, Debug)]
@@ -152,8 +152,8 @@ impl<Key: Clone + Ord> Inhibitions<Key> {
 
 impl Inhibitions {
     /// The id of an alert that inhibits this one.
-    pub fn cause_of(&self, event: &Event) -> Option<&Str> {
-        self.causes_of(event.body.data.participant()).map(|(_, id)| id).next()
+    pub fn cause_of(&self, event: &Event) -> Option<&str> {
+        self.causes_of(event.body.data.participant()).map(|(_, key)| split_key(key).0).next()
     }
 }
 

@@ -14,6 +14,7 @@ mod condition_values;
 mod event;
 mod inhibition;
 mod insertions;
+mod key;
 mod level;
 mod placeholder;
 mod position;
@@ -51,6 +52,7 @@ pub use group::{AlertGroup, GroupedAlert, Occasion, Title, mentions};
 pub use handler_spec::{HandlerMatch, HandlerName, HandlerSpec, InvalidSpec, MAX_SPEC_BYTES};
 pub use inhibition::{Inhibitions, Participant};
 pub use insertions::{Insertions, Piece};
+pub use key::{DefaultId, join_key, split_key};
 pub use level::{InvalidLevel, Level};
 pub use owner::{Management, Owner};
 pub use placeholder::{
@@ -65,6 +67,6 @@ pub use series::{RowValues, Series, SeriesRow};
 pub use source::{AnonymousTopic, Source};
 pub use tags::{ALERT_NAME, AlertTags};
 pub use topics::{
-    Collected, Correction, CurrentAlert, EventState, Refreshed, SharedTopics, TopicLevel,
+    Collected, Correction, CurrentAlert, EventState, Refreshed, Rivalry, SharedTopics, TopicLevel,
     TopicLevels, TopicReader, TopicStatus, Topics,
 };

@@ -56,6 +56,8 @@ impl Body {
             reading: None,
             why_ended: None,
             insertions: Insertions::default(),
+            key_with_rule: None,
+            default_id: None,
         }
     }
 }
@@ -89,6 +91,8 @@ pub fn body() -> Body {
         reading: None,
         why_ended: None,
         insertions: Insertions::default(),
+        key_with_rule: None,
+        default_id: None,
     }
 }
 

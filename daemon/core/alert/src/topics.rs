@@ -1,10 +1,14 @@
-//! Topics: the last state of every event id, per topic.
+//! Topics: the last state of every alert, per topic.
 //!
 //! Call [`Topics::collect`] for each event. A topic is *open* while it is listed by the API, and
 //! *closed* while its task is stopped. Lists are sorted by id.
+//!
+//! States are stored by the [key](crate::join_key) of their alert. An `id` that selects a single
+//! state is such a key, except in [`Topics::event`].
 
 mod causes;
 mod current;
+mod keys;
 mod levels;
 mod refresh;
 mod shared;
@@ -18,9 +22,10 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     AnonymousTopic, Body, Event, EventOrigin, Glob, Inhibitions, Insertions, Level, Position,
-    Reading,
+    Reading, split_key,
 };
 pub use current::CurrentAlert;
+pub use keys::Rivalry;
 pub use levels::{Correction, TopicLevel, TopicLevels};
 pub use refresh::Refreshed;
 pub use shared::{SharedTopics, TopicReader};
@@ -97,6 +102,8 @@ pub struct Topics {
 struct Topic {
     collected: u64,
     states: FxHashMap<Str, Entry>,
+    /// The sorted keys in `states` that name a rule, by their ID. No list is empty.
+    keys_with_rule: FxHashMap<Str, Vec<Str>>,
     /// The number of states per level.
     levels: [usize; 4],
 }
@@ -160,13 +167,13 @@ impl Topics {
         let limits = self.limits;
         let topic = self.open_topic(&event.topic);
         topic.collected += 1;
-        let known = topic.states.get(&event.body.id);
+        let known = topic.states.get(event.body.key());
         event.previous = known.map_or(Level::Ok, Entry::level);
         event.level_since = if event.changed() { None } else { known.map(Entry::level_since) };
         let event = Arc::new(event);
         let entry = Entry::Event(Arc::clone(&event));
-        let put = topic.put(event.body.id.clone(), entry, limits);
-        self.index_cause(&event.topic, &event.body.id);
+        let put = topic.put(event.body.key().clone(), entry, limits);
+        self.index_cause(&event.topic, event.body.key());
         let remembered = self.note(put);
         Collected { event, remembered }
     }
@@ -219,9 +226,7 @@ impl Topics {
         let Some(topic) = self.open.get_mut(topic).or_else(|| self.closed.get_mut(topic)) else {
             return;
         };
-        if let Some(entry) = topic.states.remove(id) {
-            topic.levels[entry.level() as usize] -= 1;
-        }
+        topic.remove(id);
     }
 
     /// Level and time of an event id in an open or closed topic.
@@ -233,8 +238,8 @@ impl Topics {
     /// True if the event has the level and the task of the state of its id. An unknown id counts as
     /// OK.
     pub fn is_repeat(&self, event: &Event) -> bool {
-        let Body { id, level, data, .. } = &*event.body;
-        match self.open.get(&event.topic).and_then(|topic| topic.states.get(id)) {
+        let Body { level, data, .. } = &*event.body;
+        match self.open.get(&event.topic).and_then(|topic| topic.states.get(event.body.key())) {
             Some(Entry::Event(last)) => {
                 last.body.level == *level && last.body.data.task == data.task
             }
@@ -291,17 +296,18 @@ impl Topics {
             .map(|(id, topic)| topic.status(id))
     }
 
-    /// The states of at least level `min` in an open topic.
+    /// The states of at least level `min` in an open topic, each with the ID that users see.
     pub fn events(&self, topic: &str, min: Level) -> Option<Vec<(Str, EventState)>> {
         let states = self.open.get(topic)?.states.iter().filter(|(_, entry)| entry.level() >= min);
-        let mut states: Vec<_> = states.map(|(id, entry)| (id.clone(), entry.state())).collect();
-        states.sort_by(|(left, _), (right, _)| left.cmp(right));
-        Some(states)
+        let mut states: Vec<_> = states.collect();
+        states.sort_by_key(|(key, _)| *key);
+        Some(states.into_iter().map(|(key, entry)| (id_in(key), entry.state())).collect())
     }
 
-    /// The state of an event id in an open topic.
+    /// The worst state with the ID that users see, in an open topic.
     pub fn event(&self, topic: &str, id: &str) -> Option<EventState> {
-        self.open.get(topic)?.states.get(id).map(Entry::state)
+        let states = self.open.get(topic)?.with_id(id).map(|(_, entry)| entry);
+        states.max_by_key(|entry| (entry.level(), entry.time())).map(Entry::state)
     }
 
     /// The number of events that were not stored because their topic was full.
@@ -339,6 +345,7 @@ impl Topic {
             if self.states.len() >= limits.states {
                 return None;
             }
+            self.index_key(&id);
             self.states.insert(id, entry);
         }
         self.levels[level as usize] += 1;
@@ -355,11 +362,18 @@ impl Topic {
         let mut ok: Vec<(Time, Str)> = ok.map(|(id, entry)| (entry.time(), id.clone())).collect();
         ok.sort_unstable();
         ok.truncate(ok.len().saturating_sub(keep));
-        self.levels[Level::Ok as usize] -= ok.len();
         for (_, id) in &ok {
-            self.states.remove(id);
+            self.remove(id);
         }
         ok.len()
+    }
+}
+
+/// The ID that users see of the alert with this key.
+fn id_in(key: &Str) -> Str {
+    match split_key(key) {
+        (_, "") => key.clone(),
+        (id, _) => id.into(),
     }
 }
 

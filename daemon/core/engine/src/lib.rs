@@ -57,7 +57,7 @@ pub use node::deadman::DeadmanTexts;
 pub use node::query::{PastQueries, UserQuery};
 pub use order::DEFAULT_LATENESS;
 pub use plan::{
-    AlertOptions, AlertPath, Condition, DefaultIds, Defect, Definition, PathNode, Plan, PlanError,
+    AlertOptions, AlertPath, Condition, Defect, Definition, PathNode, Plan, PlanError,
     is_never_true,
 };
 pub use query_result::{Series, SeriesList};

@@ -25,7 +25,6 @@ use tick::{Diagnostic, Inputs, TaskType, Var};
 
 pub use self::alert_paths::{AlertOptions, AlertPath, Condition, PathNode};
 use self::builder::PlanBuilder;
-pub use self::default_ids::DefaultIds;
 pub use self::defects::Defect;
 use self::fingerprint::Calls;
 pub(crate) use self::lookback::Lookback;

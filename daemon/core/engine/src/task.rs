@@ -83,15 +83,26 @@ type ReadMeasurements = Vec<Option<Str>>;
 
 /// Read-only access to state outside a running task. The methods must not block.
 pub trait World {
-    /// The state of an event in a topic, even if it is only stored and not in memory.
-    fn topic_state(&self, _topic: &str, _id: &str) -> Option<alert::EventState> {
+    /// The state of an event in a topic, even if it is only stored and not in memory. With a
+    /// `rule`, the ID is a default one, and the states of other rules don't count.
+    fn topic_state(
+        &self,
+        _topic: &str,
+        _id: &str,
+        _rule: Option<&alert::DefaultId>,
+    ) -> Option<alert::EventState> {
         None
     }
 
     /// The position of the last event with this id in a topic, even if that was a recovery before a
     /// restart. A world that knows only its time returns the last position with that time.
-    fn last_position(&self, topic: &str, id: &str) -> Option<Position> {
-        let state = self.topic_state(topic, id)?;
+    fn last_position(
+        &self,
+        topic: &str,
+        id: &str,
+        rule: Option<&alert::DefaultId>,
+    ) -> Option<Position> {
+        let state = self.topic_state(topic, id, rule)?;
         Some(Position { number: u32::MAX, ..Position::at(state.time) })
     }
 
@@ -442,6 +453,11 @@ impl Task {
     /// The inline handlers by anonymous topic, in order of node id. They live as long as the task.
     pub fn handlers(&self) -> Vec<(Str, Vec<alert::HandlerSpec>)> {
         self.graph.alerts().filter_map(AlertNode::handlers).collect()
+    }
+
+    /// The alert nodes that send events with the default ID to a topic.
+    pub fn default_ids(&self) -> Vec<Arc<alert::DefaultId>> {
+        self.graph.alerts().filter_map(AlertNode::default_id).collect()
     }
 
     /// The current result of the `httpOut` with this name, as compact JSON: `{"series":[…]}`.

@@ -74,7 +74,12 @@ struct Topics {
 }
 
 impl World for Topics {
-    fn topic_state(&self, topic: &str, id: &str) -> Option<alert::EventState> {
+    fn topic_state(
+        &self,
+        topic: &str,
+        id: &str,
+        _: Option<&alert::DefaultId>,
+    ) -> Option<alert::EventState> {
         let mut stored = self.raised[..self.stored].iter();
         stored
             .rfind(|(raised_in, body)| **raised_in == *topic && *body.id == *id)

@@ -31,7 +31,8 @@ impl Acknowledgement {
     /// Acknowledges an id in its current state, without an author. Returns `None` if no topic has
     /// it as firing.
     pub fn for_alert(topics: &Topics, alert: &Str, now: Time) -> Option<Self> {
-        let states = topics.names().filter_map(|topic| topics.level_of(topic, alert));
+        let states = topics.names().flat_map(|topic| topics.alerts_with_id(topic, alert));
+        let states = states.map(|state| (state.level, state.time));
         let firing: Vec<(Level, Time)> = states.filter(|(level, _)| *level != Level::Ok).collect();
         Some(Self {
             alert: alert.clone(),

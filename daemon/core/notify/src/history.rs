@@ -10,7 +10,7 @@ use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use alert::{Body, Level, head, text_of};
+use alert::{Body, Level, head, join_key, text_of};
 use model::{Str, Time, Value};
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
@@ -64,6 +64,9 @@ pub struct AlertRecord {
     pub no_recoveries: bool,
     pub level: Level,
     pub id: Str,
+    /// The rule in the alert's key: see [`alert::join_key`].
+    #[serde(default, skip_serializing_if = "str::is_empty")]
+    pub rule: Str,
     pub task: Str,
     /// The name of the alert node.
     #[serde(default, skip_serializing_if = "str::is_empty")]
@@ -215,6 +218,7 @@ impl AlertRecord {
             no_recoveries: !data.recoverable,
             level: body.level,
             id: head(&body.id, MAX_MESSAGE),
+            rule: body.rule().into(),
             task: data.task.clone(),
             node: body.source.node().into(),
             message: head(&body.message, MAX_MESSAGE),
@@ -240,10 +244,15 @@ impl AlertRecord {
         lines.push(b'\n');
     }
 
-    /// Identifies the alert by time, level, task and id. The key is equal in all of its records.
+    /// Identifies the alert by time, level, task and key in its topics. The result is equal in all of its records.
     pub fn key(&self) -> (Time, Level, Str, Str) {
         let time = self.ends.map_or(self.time, |ends| Time(ends.saturating_add(1)));
-        (time, self.level, self.task.clone(), self.id.clone())
+        (time, self.level, self.task.clone(), self.key_in_topic())
+    }
+
+    /// See [`Body::key`].
+    pub fn key_in_topic(&self) -> Str {
+        join_key(&self.id, &self.rule)
     }
 
     /// Merges another record of the same alert into this one.
@@ -383,11 +392,12 @@ fn count_messages_once(history: &mut [AlertRecord]) {
     let mut known = BTreeSet::new();
     for record in &*history {
         let first_hand = record.sent().filter(|sent| !sent.is_second_hand());
-        known.extend(first_hand.map(|sent| message(&record.id, sent)));
+        known.extend(first_hand.map(|sent| message(&record.key_in_topic(), sent)));
     }
-    for AlertRecord { id, deliveries, .. } in history {
-        for sent in deliveries.iter_mut().filter(|delivery| delivery.is_second_hand()) {
-            if !known.insert(message(id, sent)) {
+    for record in history {
+        let key = record.key_in_topic();
+        for sent in record.deliveries.iter_mut().filter(|delivery| delivery.is_second_hand()) {
+            if !known.insert(message(&key, sent)) {
                 sent.state = DeliveryState::Unchanged;
                 sent.reason.clear();
                 sent.group = None;

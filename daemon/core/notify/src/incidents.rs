@@ -82,7 +82,8 @@ fn left(event: &Event, why: &str) -> Event {
 /// `sender`'s successor, or `sender` itself if the alert has returned to it. `has_left` is true if
 /// the alert has ended only for `sender`.
 ///
-/// A true recovery is held back only for another rule's alert that has the same ID by default.
+/// A true recovery is held back only for another rule's alert that has the same default ID as its
+/// key, because both began before any member knew of the other rule.
 pub fn kept_open_by<'a>(
     facts: &Facts<'a>,
     reporter: &Reporter,
@@ -94,7 +95,7 @@ pub fn kept_open_by<'a>(
     if !has_left && !may_share_id {
         return None;
     }
-    let id = &end.body.id;
+    let id = end.body.key();
     let is_other_rule = |state: &Event| {
         state.body.level != Level::Ok
             && state.body.source != end.body.source

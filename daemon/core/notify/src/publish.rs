@@ -162,7 +162,7 @@ impl Visit {
         let body = &event.body;
         Self {
             topic: event.topic.clone(),
-            id: body.id.clone(),
+            id: body.key().clone(),
             source: body.source.clone(),
             version: event.version,
             time: body.time,

@@ -18,7 +18,9 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
-use alert::{AlertGroup, Body, Event, GroupKey, HandlerName, Inhibitions, Level, Report};
+use alert::{
+    AlertGroup, Body, Event, GroupKey, HandlerName, Inhibitions, Level, Report, split_key,
+};
 use jiff::tz::TimeZone;
 use model::{Duration, Str, Tags, Time};
 use rustc_hash::FxHashMap;
@@ -166,7 +168,7 @@ impl Reporter {
             if event.body.level != Level::Ok && self.matches(&name, event) {
                 self.keep(facts, &handler, event);
             } else {
-                self.end(facts, &name, &event.body.id);
+                self.end(facts, &name, event.body.key());
             }
         }
     }
@@ -351,7 +353,7 @@ impl Reporter {
     /// True if this is the event that brought its alert to the level that the handler has to
     /// report.
     pub fn is_cause(&self, name: &HandlerName, event: &Event) -> bool {
-        let id = &event.body.id;
+        let id = event.body.key();
         let candidate = self.group_of(name, id).and_then(|group| group.candidates.get(id));
         candidate.is_some_and(|candidate| candidate.cause.body.position == event.body.position)
     }
@@ -362,7 +364,7 @@ impl Reporter {
         let Some(policy) = self.policy(name) else { return false };
         let (group, _) = group_for(name, policy, event);
         let report = self.report(GroupKey::new(&name.topic, &name.handler, &group));
-        let reported = report.and_then(|report| report.alert(&event.body.id));
+        let reported = report.and_then(|report| report.alert(event.body.key()));
         reported.is_some_and(|alert| alert.level != Level::Ok)
     }
 
@@ -387,7 +389,7 @@ impl Reporter {
         let is_fallback = self.policy(&group.handler).is_some_and(|policy| policy.is_fallback);
         let is_own = |id: &&Str| !is_fallback || group.reported_level(id) != Level::Ok;
         let ids = group.candidates.keys().filter(is_own).chain(group.gone().map(|alert| &alert.id));
-        Some((group.handler.topic.clone(), ids.cloned().collect()))
+        Some((group.handler.topic.clone(), ids.map(|key| split_key(key).0.into()).collect()))
     }
 
     pub fn report(&self, key: GroupKey) -> Option<&Report> {
@@ -408,7 +410,7 @@ impl Reporter {
     /// about to, also stays with it when it gets worse: its end there would look like a recovery.
     fn matches(&self, name: &HandlerName, event: &Event) -> bool {
         let Some(Tracked { handler, .. }) = self.tracked(name) else { return false };
-        let is_known = || self.is_owed(name, &event.body.id) || self.has_reported(name, event);
+        let is_known = || self.is_owed(name, event.body.key()) || self.has_reported(name, event);
         handler.takes(event) || (is_known() && handler.takes_lower_level(event))
     }
 
@@ -420,7 +422,8 @@ impl Reporter {
 
     /// See [`Candidate::count_own_duration`].
     fn count_own_duration(&mut self, facts: &Facts<'_>, name: &HandlerName, event: &Event) {
-        let Body { id, level, time, .. } = &*event.body;
+        let Body { level, time, .. } = &*event.body;
+        let id = event.body.key();
         let Tracked { handler, group_of } = &self.handlers[&name.topic][&name.handler];
         let policy = handler.policy().expect("only handlers with notify are tracked");
         let Some(group) = group_of.get(id).and_then(|key| self.groups.get_mut(key)) else { return };
@@ -455,7 +458,7 @@ impl Reporter {
         let (group_id, _) = group_for(&name, policy, event);
         let key = GroupKey::new(&name.topic, &name.handler, &group_id);
         let known =
-            self.groups.get_mut(&key).and_then(|group| group.candidates.get_mut(&event.body.id));
+            self.groups.get_mut(&key).and_then(|group| group.candidates.get_mut(event.body.key()));
         let has_grown = known
             .as_ref()
             .is_none_or(|known| known.has_ended || known.event.body.level < event.body.level);
@@ -467,13 +470,13 @@ impl Reporter {
             known.event = Arc::clone(event);
             return;
         }
-        let is_owed = self.is_owed(&name, &event.body.id);
-        let mut candidate = match self.remove_candidate(facts.now, &name, &event.body.id) {
+        let is_owed = self.is_owed(&name, event.body.key());
+        let mut candidate = match self.remove_candidate(facts.now, &name, event.body.key()) {
             Some(known) => known.changed_to(event, is_owed),
             None => Candidate::new(facts.now, event),
         };
         let reported =
-            self.groups.get(&key).map_or(Level::Ok, |group| group.reported_level(&event.body.id));
+            self.groups.get(&key).map_or(Level::Ok, |group| group.reported_level(event.body.key()));
         candidate.judge(handler);
         // Without a wait, an alert that ends before the next timeout must not be lost.
         candidate.advance(&Situation::new(facts, policy), reported);
@@ -481,7 +484,7 @@ impl Reporter {
         if has_grown {
             self.skip_acknowledgements(key, facts.now);
         }
-        let saved = self.saved(&name, &event.body.id);
+        let saved = self.saved(&name, event.body.key());
         if saved.candidate.is_some() {
             self.outputs.push_back(ReporterOutput::Save(saved));
         }
@@ -518,7 +521,7 @@ impl Reporter {
         let policy = handler.policy().expect("only handlers with notify are tracked");
         let (group_id, tags) = group_for(&name, policy, &candidate.event);
         let key = GroupKey::new(&name.topic, &name.handler, &group_id);
-        let id = candidate.event.body.id.clone();
+        let id = candidate.event.body.key().clone();
         self.tracked_mut(&name).expect("the handler is tracked").group_of.insert(id.clone(), key);
         let group = self.groups.entry(key).or_insert_with(|| Group::new(name, group_id, tags));
         group.candidates.insert(id, candidate);
@@ -602,7 +605,7 @@ fn check_delay_for(alerts: usize) -> Duration {
 /// The id of an alert's group, such as `alerts/pager:switch=a`, and its values of the `group-by`
 /// tags. A missing tag counts as empty.
 fn group_for(name: &HandlerName, policy: &Policy, event: &Event) -> (Str, Option<Tags>) {
-    let Some(names) = &policy.group_by else { return (event.body.id.clone(), None) };
+    let Some(names) = &policy.group_by else { return (event.body.key().clone(), None) };
     let value = |name: &Str| event.body.data.alert_tags().get(name).cloned().unwrap_or_default();
     let tags: Tags = names.iter().map(|name| (name.clone(), value(name))).collect();
     let id = if tags.is_empty() {

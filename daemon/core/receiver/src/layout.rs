@@ -269,7 +269,10 @@ impl<'a> Page<'a> {
     }
 
     fn at_time(&self, view: &str, body: &Body) -> Option<String> {
-        self.url(view, &[("topic", self.topic), ("id", &body.id), ("at", &body.time.to_string())])
+        let at = body.time.to_string();
+        let mut query = vec![("topic", self.topic), ("id", &body.id), ("at", &at)];
+        query.extend(Some(("rule", body.rule())).filter(|(_, rule)| !rule.is_empty()));
+        self.url(view, &query)
     }
 
     /// The link back from PagerDuty. Without `notify` or `external-url`, it is the address of the

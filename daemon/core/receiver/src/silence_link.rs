@@ -20,7 +20,9 @@ type Parameter = (&'static str, String);
 /// them up in the history.
 pub(crate) fn parameters(body: &Body, group: &AlertGroup) -> Vec<Parameter> {
     if group.key.is_none() {
-        return vec![("id", body.id.to_string())];
+        // Another rule has the same ID if the key names the rule.
+        let task = body.key_with_rule.as_ref().map(|_| ("task", body.data.task.to_string()));
+        return task.into_iter().chain([("id", body.id.to_string())]).collect();
     }
     let bodies = group.firing().map(|alert| &alert.event.body);
     let ids: Vec<Parameter> = bodies.map(|body| ("id", body.id.to_string())).collect();

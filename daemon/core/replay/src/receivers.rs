@@ -10,8 +10,8 @@ use std::fmt;
 use std::sync::Arc;
 
 use alert::{
-    AnonymousTopic, Body, Event, EventState, HandlerName, HandlerSpec, Position, Reading,
-    Refreshed, Topics,
+    AnonymousTopic, Body, DefaultId, Event, EventState, HandlerName, HandlerSpec, Position,
+    Reading, Refreshed, Rivalry, Topics,
 };
 use model::{Str, Time, nearest};
 use notify::{
@@ -76,18 +76,21 @@ impl Receivers {
     }
 
     /// The state of an event in a topic, for [`engine::World::topic_state`].
-    pub fn state(&self, topic: &str, id: &str) -> Option<EventState> {
-        self.topics.stored(topic, id)
+    pub fn state(&self, topic: &str, id: &str, rule: Option<&DefaultId>) -> Option<EventState> {
+        self.topics.state_of_rule(topic, id, rule)
     }
 
     /// Applies an [`engine::Effect::Restore`].
     pub fn restore(&mut self, topic: &Str, id: Str, state: EventState) {
-        self.topics.restore(topic, id, state);
+        let mut known = self.topics.alerts_with_id(topic, &id).into_iter();
+        let own = known.find(|known| known.origin.source == state.origin.source);
+        self.topics.restore(topic, own.map_or(id, |own| own.key_in_topic()), state);
     }
 
     /// Raises an event. Returns its notifications, after those of any summaries that were due.
-    pub fn raise(&mut self, now: Time, event: Event) -> Vec<Notification> {
+    pub fn raise(&mut self, now: Time, mut event: Event) -> Vec<Notification> {
         let mut sent = self.advance(now);
+        event.set_key(self.topics.key_for(&event.topic, &event.body, |_| Rivalry::Alone));
         self.collect(now, event, &mut sent);
         self.collect_published(now, &mut sent);
         self.send_due_messages(now, &mut sent);
@@ -98,13 +101,15 @@ impl Receivers {
     /// include those that have waited for a condition to be true again.
     pub fn refresh(&mut self, now: Time, topic: &Str, body: &Body) -> Vec<Notification> {
         let mut sent = self.advance(now);
+        let key_with_rule = self.topics.key_for(topic, body, |_| Rivalry::Alone);
+        let body = &Body { key_with_rule, ..body.clone() };
         for topic in self.handlers.with_publish_targets(topic) {
             let Some(refreshed) = self.topics.refresh(now, &topic, body) else { continue };
-            let state = self.topics.last_event(&topic, &body.id, Position::FIRST);
+            let state = self.topics.last_event(&topic, body.key(), Position::FIRST);
             let state = state.expect("the topic has just refreshed it");
             let reading = state.body.reading.as_ref().expect("a refresh leaves a reading");
             for handler in self.handlers.for_topic(&topic) {
-                let key = (handler.name(), body.id.clone());
+                let key = (handler.name(), body.key().clone());
                 self.held.refresh(now, &self.silences, &key, reading, &mut sent);
             }
             if refreshed == Refreshed::TrueLevel {
@@ -194,7 +199,7 @@ impl Receivers {
 
     fn collect(&mut self, now: Time, event: Event, sent: &mut Vec<Notification>) {
         let inhibitions_before = self.topics.inhibitions().version();
-        let before = self.topics.last_event(&event.topic, &event.body.id, Position::FIRST);
+        let before = self.topics.last_event(&event.topic, event.body.key(), Position::FIRST);
         let event = self.topics.collect(event).event;
         if self.topics.inhibitions().version() != inhibitions_before {
             self.reporter.inhibitions_changed(now);
@@ -217,7 +222,7 @@ impl Receivers {
                 Verdict::Matched if handler.policy().is_some() => {}
                 Verdict::Matched => self.held.pass(now, &self.silences, handler, &event, sent),
                 Verdict::Filtered => {
-                    let key = (handler.name(), event.body.id.clone());
+                    let key = (handler.name(), event.body.key().clone());
                     let reading = Arc::new(Reading::from_body(&event.body));
                     self.held.refresh(now, &self.silences, &key, &reading, sent);
                 }

@@ -225,8 +225,13 @@ struct SimulatedExecutor {
 }
 
 impl World for SimulatedExecutor {
-    fn topic_state(&self, topic: &str, id: &str) -> Option<alert::EventState> {
-        self.receivers.state(topic, id)
+    fn topic_state(
+        &self,
+        topic: &str,
+        id: &str,
+        rule: Option<&alert::DefaultId>,
+    ) -> Option<alert::EventState> {
+        self.receivers.state(topic, id, rule)
     }
 
     fn note_judged(&self, node: usize, group: &Group, time: Time, fields: &Fields) {

@@ -465,14 +465,6 @@ impl Runner {
     pub fn find_in_plan<T>(&self, id: &str, find: impl Fn(&Plan) -> Option<T>) -> Option<T> {
         find(&self.handle(id)?.compiled.plan)
     }
-
-    /// The first running task for whose id and plan `find` returns a value.
-    pub fn find_in_plans<T>(&self, find: impl Fn(&str, &Plan) -> Option<T>) -> Option<(String, T)> {
-        self.handles
-            .lock()
-            .iter()
-            .find_map(|(id, handle)| Some((id.clone(), find(id, &handle.compiled.plan)?)))
-    }
 }
 
 /// Like [`Task::start`], and turns a panic into an error. A mistake in the script counts as a

@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use alert::CurrentAlert;
+use alert::{CurrentAlert, Source};
 use dataplane::cluster::ask::ask_others;
 use dataplane::definition::{TaskError, TaskResult};
 use dataplane::runner::workers::{Job, RunningTask};
@@ -47,6 +47,9 @@ struct EndedAlert {
     task: Str,
     node: Str,
     group: Str,
+    /// Tells it from the alerts of other rules that have the same ID.
+    #[serde(default)]
+    source: Option<Source>,
 }
 
 /// Makes the tasks of all members forget the groups that the selector names, and whose alerts have
@@ -145,7 +148,11 @@ async fn end_here(tasks: &Tasks, EndRequest { author, alerts }: &EndRequest) {
     forget_and_wait(tasks, alerts).await;
     let definitions = task_ids.iter().filter_map(|id| tasks.last_run(id));
     let in_topics = |alert: &EndedAlert| {
-        alert.topics.iter().map(|topic| (topic.clone(), alert.id.clone())).collect::<Vec<_>>()
+        alert
+            .topics
+            .iter()
+            .map(|topic| (topic.clone(), alert.id.clone(), alert.source.clone()))
+            .collect::<Vec<_>>()
     };
     tasks.runner.member.tell(Input::EndAlerts(Ending {
         alerts: alerts.iter().flat_map(in_topics).collect(),
@@ -192,6 +199,7 @@ impl EndedAlert {
             task: origin.task.clone(),
             node: origin.source.node().into(),
             group: origin.group.clone(),
+            source: Some(origin.source.clone()),
         }
     }
 }

@@ -17,9 +17,8 @@ use std::path::{self, Path, PathBuf};
 use std::sync::Arc;
 
 use anstyle::Style;
-use client::definition::{InvalidDefinition, TaskRequest, TaskStatus};
+use client::definition::{InvalidDefinition, TaskRequest};
 use client::folder::{self, HANDLERS, TASKS, TEMPLATES, Unreadable};
-use engine::DefaultIds;
 use model::Dbrp;
 use tick::{Diagnostic, Var};
 
@@ -117,8 +116,6 @@ impl Source<'_> {
 struct Checker {
     /// The file of each definition so far, by its folder, subfolder and id.
     defined: BTreeMap<(PathBuf, &'static str, String), PathBuf>,
-    /// The default alert ids of the tasks so far, by their folder.
-    default_ids: BTreeMap<PathBuf, DefaultIds>,
     /// The resources in all files, among which tasks find their templates.
     resources: Arc<[manifest::Resource]>,
     notes: Vec<String>,
@@ -162,9 +159,6 @@ impl Checker {
             None if folder::is_script(path) => {
                 self.note_functions(&source.name, &source.text);
                 self.note_mistakes(&source.name, &source.text);
-                let root = path.parent().unwrap_or(path);
-                let id = folder::stem(path);
-                self.note_shared_id(&source.name, root, &id, &source.text, &BTreeMap::new());
                 script::check_alone(&source.text).map_err(|error| source.script_error(&error))?;
                 self.note_defects(&source.name, &source.text, &BTreeMap::new(), &[]);
                 Ok(())
@@ -211,9 +205,6 @@ impl Checker {
             let vars = compile::read_vars(&task.vars, &declared).map_err(invalid)?;
             script::check_task(&task.script, &vars, &task.dbrps).map_err(in_script)?;
             self.note_defects(&source.name, &task.script, &vars, &task.dbrps);
-            if task.status != Some(TaskStatus::Disabled) {
-                self.note_shared_id(&source.name, root, &task.id, &task.script, &vars);
-            }
         }
         check_dbrps(&task, !program.dbrps().is_empty()).map_err(invalid)
     }
@@ -270,19 +261,6 @@ impl Checker {
                 plan.measurements().into_iter().filter_map(|from| from.excluded_by(&dbrps));
             self.notes.extend(excluded.map(|text| format!("{name}: {text}")));
         }
-    }
-
-    fn note_shared_id(
-        &mut self,
-        name: &str,
-        root: &Path,
-        id: &str,
-        script: &str,
-        vars: &BTreeMap<String, Var>,
-    ) {
-        let Ok(plan) = compile::task(script, vars) else { return };
-        let note = self.default_ids.entry(root.to_owned()).or_default().add(id, &plan);
-        self.notes.extend(note.map(|text| format!("{name}: {text}")));
     }
 
     fn note_functions(&mut self, name: &str, script: &str) {

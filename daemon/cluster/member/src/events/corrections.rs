@@ -42,7 +42,7 @@ impl Corrections {
     /// the wait begins now.
     fn await_sync(&mut self, now: Duration, correction: Option<HeldCorrection>) -> bool {
         if let Some(correction) = correction {
-            let key = row_key(&correction.event.topic, &correction.event.body.id);
+            let key = row_key(&correction.event.topic, correction.event.body.key());
             self.held.insert(key, correction);
         }
         let begins = self.due.is_none();
@@ -55,7 +55,7 @@ impl Corrections {
         if self.held.is_empty() {
             return;
         }
-        let key = row_key(&event.topic, &event.body.id);
+        let key = row_key(&event.topic, event.body.key());
         if self.held.get(&key).is_some_and(|held| held.event.body.level != event.body.level) {
             self.held.remove(&key);
         }
@@ -89,14 +89,16 @@ impl Events {
     ) -> bool {
         let Correction { topic, body, is_fed_locally } = correction;
         let Some(task) = self.order.task(self.me, &body.data.task) else { return false };
-        let state = self.states.version(&topic, &body.id);
+        let mut event = Event { version: task.version, ..Event::new(topic, body) };
+        self.assign_key(&mut event);
+        let Event { topic, body, .. } = &event;
+        let state = self.states.version(topic, body.key());
         let last = state.map_or(Position::FIRST, |state| state.position);
         let level = state.map_or(Level::Ok, |state| state.level);
         // Another member has had newer data, or other data of the same time.
         let is_outdated = (body.time..=self.now.wall).contains(&last.time)
             && (is_fed_locally || body.time < last.time);
-        let event = Event { version: task.version, ..Event::new(topic, body) };
-        let may_differ = self.states.ended_by_task(&event.topic, &event.body.id).is_none()
+        let may_differ = self.states.ended_by_task(&event.topic, event.body.key()).is_none()
             && (is_outdated || self.is_meant_to_differ(&event, deleted));
         if level == event.body.level || may_differ {
             return false;
@@ -113,14 +115,19 @@ impl Events {
     fn is_meant_to_differ(&self, event: &Event, deleted: Option<Time>) -> bool {
         let began = Some(event.body.time.minus(event.body.duration));
         let topics = self.states.topics();
-        match topics.alert(&event.topic, &event.body.id) {
-            Some(state) => {
-                let is_resolved_by_accident = state.level == Level::Ok
-                    && state.origin.source != event.body.source
-                    && event.body.has_default_id();
-                (self.has_other_origin(&state.origin, event) && !is_resolved_by_accident)
-                    || began <= ended_at(&state)
+        match topics.alert(&event.topic, event.body.key()) {
+            // Under a default ID, another rule's recovery says nothing about this alert.
+            Some(state)
+                if state.level == Level::Ok
+                    && event
+                        .body
+                        .default_id
+                        .as_ref()
+                        .is_some_and(|rule| !rule.has_raised(&state.origin)) =>
+            {
+                false
             }
+            Some(state) => self.has_other_origin(&state.origin, event) || began <= ended_at(&state),
             None => began <= deleted || topics.overflowed() > 0,
         }
     }
@@ -143,7 +150,7 @@ impl Events {
             let task = self.order.task(self.me, &event.body.data.task);
             if task.is_some_and(|task| task.progress.is_ready() && task.version == event.version)
                 && self.order.may_report()
-                && self.states.version(&event.topic, &event.body.id) == corrects
+                && self.states.version(&event.topic, event.body.key()) == corrects
             {
                 count += 1;
                 self.send_as_latest(event);
@@ -166,7 +173,7 @@ impl Events {
         let waiting = self.queues_of(&event).flat_map(|queue| self.dedup.waiting_in(queue));
         let last = waiting.map(|pending| pending.event.body.position).fold(last, Position::max);
         Arc::make_mut(&mut event.body).position = last.next(time);
-        let key = row_key(&event.topic, &event.body.id);
+        let key = row_key(&event.topic, event.body.key());
         self.accept(event);
         self.effects.extend(self.order.peers().map(|peer| Effect::PushState(peer, key)));
     }

@@ -85,7 +85,7 @@ impl Events {
             self.record(event, record);
         }
         if matches!(end, End::Refused(_) | End::GivenUp(_) | End::Postponed { .. }) {
-            self.group_messages.handle_failure(self.now.wall, handler, &event.body.id);
+            self.group_messages.handle_failure(self.now.wall, handler, event.body.key());
         }
         if *end == End::Delivered {
             self.order.provisional.confirm_delivered(event);

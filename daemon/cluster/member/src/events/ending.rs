@@ -36,9 +36,10 @@ impl Events {
     }
 
     pub(crate) fn end(&mut self, Ending { alerts, inline, reason }: &Ending) {
-        let alerts = self
-            .states
-            .firing_alerts(|alert| alerts.contains(&(alert.topic.clone(), alert.id.clone())));
+        let alerts = self.states.firing_alerts(|CurrentAlert { topic, id, origin, .. }| {
+            let has = |source| alerts.contains(&(topic.clone(), id.clone(), source));
+            has(Some(origin.source.clone())) || has(None)
+        });
         self.end_alerts(&alerts, inline, reason);
     }
 
@@ -64,8 +65,8 @@ impl Events {
         }
         // An alert that was published to another topic has just ended there, too.
         let ended: BTreeSet<_> =
-            alerts.iter().map(|alert| row_key(&alert.topic, &alert.id)).collect();
-        self.publisher.discard(|event| ended.contains(&row_key(&event.topic, &event.body.id)));
+            alerts.iter().map(|alert| row_key(&alert.topic, &alert.key_in_topic())).collect();
+        self.publisher.discard(|event| ended.contains(&row_key(&event.topic, event.body.key())));
     }
 
     fn recovery(&self, alert: &CurrentAlert, reason: &str) -> Body {
@@ -80,7 +81,7 @@ impl Events {
             gained_tags,
             ..
         } = alert.origin.clone();
-        let last = self.states.position(&alert.topic, &alert.id);
+        let last = self.states.position(&alert.topic, &alert.key_in_topic());
         let time = self.now.wall;
         let body = Body {
             id: alert.id.clone(),
@@ -109,7 +110,9 @@ impl Events {
             reading: None,
             why_ended: None,
             insertions: Insertions::default(),
+            key_with_rule: None,
+            default_id: None,
         };
-        body.ended(reason)
+        body.with_key(alert.key_in_topic()).ended(reason)
     }
 }

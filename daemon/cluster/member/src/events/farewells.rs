@@ -72,7 +72,7 @@ impl Events {
             return Err(skipped("the receiver didn't accept it in time"));
         }
         let Some(policy) = old.policy() else { return Ok(old.outgoing(event)) };
-        let key = GroupKey::new(&name.topic, &name.handler, &event.body.id);
+        let key = GroupKey::new(&name.topic, &name.handler, event.body.key());
         let context = Context::new(self.now, &self.handlers, &self.states, &self.order);
         let message = self.group_messages.compose_farewell(context, key, policy, farewell);
         message.map(Arc::new).ok_or_else(|| skipped("the receiver has no incident"))
@@ -81,7 +81,7 @@ impl Events {
     /// Lets a handler with `notify` continue an incident that the `old` one is about to end, as after
     /// a rename. Its timers or a silence may hold its own first message back for a long time.
     pub(super) fn pass_incident_on(&mut self, name: &HandlerName, old: &Handler, end: &Event) {
-        let id = &end.body.id;
+        let id = end.body.key();
         let reporter = self.group_messages.reporter();
         let successors = self.handlers.iter().filter(|new| {
             new.destination() == old.destination() && new.policy().is_some() && !new.has_groups()
@@ -116,7 +116,10 @@ impl Events {
             if old.policy().is_some() {
                 let is_back =
                     new.is_some_and(|new| is_same_receiver(&new) && new.policy().is_some());
-                self.end_report(GroupKey::new(&name.topic, &name.handler, &event.body.id), is_back);
+                self.end_report(
+                    GroupKey::new(&name.topic, &name.handler, event.body.key()),
+                    is_back,
+                );
             }
         }
         self.dedup.ended(self.now.elapsed, QueueId(*key), is_final, &self.order);

@@ -135,7 +135,7 @@ impl GroupMessages {
     pub(super) fn void_acknowledgements(&self, now: Time, topics: &Topics) -> Vec<Str> {
         let is_void = |ack: &&Acknowledgement| {
             let states: Vec<_> =
-                topics.names().filter_map(|topic| topics.alert(topic, &ack.alert)).collect();
+                topics.names().flat_map(|topic| topics.alerts_with_id(topic, &ack.alert)).collect();
             let has_moved_on = states.iter().any(|state| state.time > ack.event_time.min(ack.at));
             let is_covered = states.iter().any(|state| ack.covers(state));
             !is_covered && (has_moved_on || now.since(ack.at) > ORPHAN_AGE)
@@ -312,7 +312,7 @@ impl GroupMessages {
         let message = self.attempted.remove(&queue)?;
         if matches!(end, End::Refused(_) | End::GivenUp(_) | End::Postponed { .. }) {
             for event in &message.news {
-                self.handle_failure(now, handler, &event.body.id);
+                self.handle_failure(now, handler, event.body.key());
             }
         }
         let mut ended = EndedMessage { message, is_refused_again: false, report: None };
@@ -325,7 +325,7 @@ impl GroupMessages {
             }
             End::Delivered | End::Refused(_) | End::Skipped(_) => {
                 let key =
-                    GroupKey::new(&handler.topic, &handler.handler, &ended.message.event.body.id);
+                    GroupKey::new(&handler.topic, &handler.handler, ended.message.event.body.key());
                 let after_last = self.reporter.report(key).map(|last| last.at.plus(Duration(1)));
                 let mut report = ended.message.report(after_last.unwrap_or_default().max(now));
                 report.add_sender(me, report.at);

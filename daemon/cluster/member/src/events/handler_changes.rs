@@ -32,13 +32,13 @@ pub(super) struct QueuedAlert {
 
 impl QueuedAlert {
     pub(super) fn id(&self) -> &Str {
-        &self.newest.body.id
+        self.newest.body.key()
     }
 
     /// True if this is the queue of a firing alert's current state.
     pub(super) fn is_state(&self, states: &States) -> bool {
         let Event { topic, body, .. } = &*self.newest;
-        body.level != Level::Ok && body.position == states.position(topic, &body.id)
+        body.level != Level::Ok && body.position == states.position(topic, body.key())
     }
 
     /// The first of the events that will go to the new receiver instead of the old one.
@@ -163,7 +163,7 @@ impl Events {
         alert: &QueuedAlert,
     ) {
         let state = &alert.newest;
-        let id = &state.body.id;
+        let id = state.body.key();
         let queue = QueueId::new(state, &name.handler);
         let stored = self.states.position(&name.topic, id);
         let mut last = stored.max(state.body.position);
@@ -207,7 +207,7 @@ impl Events {
     /// edit takes the position after the state.
     fn advance_state(&mut self, state: &Event, position: Position) {
         self.collect(placed(state, position));
-        let row = self.states.row(row_key(&state.topic, &state.body.id));
+        let row = self.states.row(row_key(&state.topic, state.body.key()));
         if let Some(row) = row.filter(|_| self.states.is_persistent()) {
             self.effects.push_back(Effect::Write(Record::EventState(row)));
         }

@@ -28,7 +28,7 @@ impl WaitingEvents {
         if self.0.len() >= MAX_WAITING {
             self.0.clear();
         }
-        let events = self.0.entry((handler, event.body.id.clone())).or_default();
+        let events = self.0.entry((handler, event.body.key().clone())).or_default();
         events.retain(|known| known.body.level != event.body.level);
         events.reserve_exact(1);
         events.push(event.clone());
@@ -80,9 +80,9 @@ impl Events {
             self.waiting.add(name, event);
             return None;
         }
-        let key = GroupKey::new(&name.topic, &name.handler, &event.body.id);
+        let key = GroupKey::new(&name.topic, &name.handler, event.body.key());
         let report = self.group_messages.reporter().report(key)?;
-        let is_listed = report.alert(&event.body.id)?.position == event.body.position;
+        let is_listed = report.alert(event.body.key())?.position == event.body.position;
         if is_listed { self.second_hand_record(event, report) } else { None }
     }
 
@@ -99,7 +99,7 @@ impl Events {
 
     /// Returns `None` unless the report proves that another member has sent the event.
     fn second_hand_record(&self, event: &Event, report: &Report) -> Option<DeliveryRecord> {
-        let reported = report.alert(&event.body.id)?;
+        let reported = report.alert(event.body.key())?;
         let has_level = reported.level == event.body.level;
         let was_sent = if reported.position == event.body.position {
             // A level that the handler does not match is reported as an end.
@@ -117,7 +117,11 @@ impl Events {
         let state = if may_be_rejected { DeliveryState::Done } else { DeliveryState::Sent };
         let record = self.new_record(event, report.handler.clone(), state);
         let record = DeliveryRecord { at, member: sender.to_string().into(), ..record };
-        Some(if report.group == event.body.id { record } else { record.in_group(&report.group) })
+        Some(if report.group == *event.body.key() {
+            record
+        } else {
+            record.in_group(&report.group)
+        })
     }
 
     /// The first state of an event at a handler that matches it.
@@ -188,7 +192,7 @@ impl Events {
         if delivery.state == DeliveryState::Unchanged {
             let name =
                 HandlerName { topic: event.topic.clone(), handler: delivery.handler.clone() };
-            self.waiting.take(name, &event.body.id, event.body.position);
+            self.waiting.take(name, event.body.key(), event.body.position);
         }
         self.effects.push_back(update(event, false, vec![delivery]));
     }

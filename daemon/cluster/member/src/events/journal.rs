@@ -39,7 +39,7 @@ impl Events {
                     let topic = &event.topic;
                     let body = &event.body;
                     state = is_state
-                        .then(|| TopicState::new(topic, &body.id, body.position, event.state()));
+                        .then(|| TopicState::new(topic, body.key(), body.position, event.state()));
                     pending.extend(handlers.into_iter().map(|handler| (event.clone(), handler)));
                 }
                 Record::EventState(stored) => state = Some(stored),
@@ -89,7 +89,7 @@ impl Events {
         // The pending events come after the positions, which tell those that are already done.
         for (index, (event, handler)) in pending.into_iter().enumerate() {
             let mut ranges =
-                withdrawn.get(&row_key(&event.topic, &event.body.id)).into_iter().flatten();
+                withdrawn.get(&row_key(&event.topic, event.body.key())).into_iter().flatten();
             let queue = QueueId::new(&event, &handler);
             let position = event.body.position;
             let is_dropped = ranges.any(|(end, range)| index < *end && range.contains(&position))
@@ -108,7 +108,7 @@ impl Events {
             let queue = QueueId::new(&event, handler);
             self.dedup.note_uncertain(queue);
             if event.farewell().is_some() {
-                let key = GroupKey::new(&event.topic, handler, &event.body.id);
+                let key = GroupKey::new(&event.topic, handler, event.body.key());
                 self.group_messages.await_farewell(self.now.wall, queue, key);
             }
         }
@@ -162,7 +162,7 @@ impl Events {
             Record::Event { event, mut handlers, is_state } => {
                 handlers.retain(|handler| self.dedup.is_waiting(&event, handler));
                 let version = StateVersion::from_event(&event);
-                let is_state = is_state && is_current(&event.topic, &event.body.id, version);
+                let is_state = is_state && is_current(&event.topic, event.body.key(), version);
                 let is_needed = is_state || !handlers.is_empty();
                 return is_needed.then(|| encode(&Record::Event { event, handlers, is_state }));
             }

@@ -1,6 +1,8 @@
 //! Changes of states that come without an event: from other members, from restarted alert nodes,
 //! and from deletions.
 
+use std::sync::Arc;
+
 use alert::{Event, EventState, Level, Position};
 use model::Str;
 use rpc::{RowKey, TopicState};
@@ -29,14 +31,14 @@ impl Events {
         let is_same_alert = origin.source == own.origin.source
             && origin.group == own.origin.group
             && origin.version == own.origin.version;
-        let position = self.states.position(&own.topic, &own.id);
+        let position = self.states.position(&theirs.topic, &theirs.id);
         if is_same_alert
             && position == theirs.position
             && ended_at(&own).is_none()
             && own.level < theirs.state.level
         {
             // Members have raised different levels for the same data. Receivers may have either.
-            self.send_as_latest(Event::from_state(own.topic, own.id, position, theirs.state));
+            self.send_as_latest(Event::from_state(theirs.topic, theirs.id, position, theirs.state));
         } else {
             self.merge_state(theirs);
         }
@@ -84,6 +86,12 @@ impl Events {
         if let Some(task) = self.order.task(self.me, &state.origin.task) {
             state.origin.version = task.version;
         }
+        let mut event =
+            Event::from_state(topic.clone(), id.clone(), Position::FIRST, state.clone());
+        Arc::make_mut(&mut event.body).default_id = self.rivals.rule_of(&state.origin);
+        self.assign_key(&mut event);
+        let id = event.body.key();
+
         let position = self.states.position(topic, id).max(Position::at(state.time));
         let row = TopicState::new(topic, id, position, state);
         let has_room = self.states.put(&row);

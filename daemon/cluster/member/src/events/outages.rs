@@ -38,13 +38,13 @@ impl Events {
                 continue;
             };
             if event.group.is_some() {
-                let key = GroupKey::new(&handler.topic, &handler.handler, &event.body.id);
+                let key = GroupKey::new(&handler.topic, &handler.handler, event.body.key());
                 self.expire_missed(queue, key);
                 continue;
             }
             // The end isn't in the queue if the handler's `match` or `noRecoveries` has kept it out.
             let has_ended = |event: &Event| {
-                let state = self.states.version(&event.topic, &event.body.id);
+                let state = self.states.version(&event.topic, event.body.key());
                 state.is_some_and(|state| {
                     state.level == Level::Ok && event.body.position < state.position
                 })

@@ -69,7 +69,7 @@ impl RecentDeliveries {
         dedup: &Dedup,
     ) -> Vec<RecentDelivery> {
         let overtaken = self.by_queue.extract_if(queues, |queue, RecentDelivery { event, .. }| {
-            let Some(newest) = states.version(&event.topic, &event.body.id) else { return true };
+            let Some(newest) = states.version(&event.topic, event.body.key()) else { return true };
             // A repeat of the newest event differs from it only in its number.
             let repeats = newest.position..=Position { number: u32::MAX, ..newest.position };
             repeats.contains(&dedup.done(*queue)) && states.supersedes(event)
@@ -129,7 +129,7 @@ impl Events {
     /// Each version of a task has its own queue, so the last event of one can arrive after a newer
     /// event of the next. Call this when an event has been delivered, and has left its queue.
     pub(super) fn resend_other_version(&mut self, old: &Event, handler: &Str) {
-        let id = &old.body.id;
+        let id = old.body.key();
         let Some(StateVersion { position, level, .. }) = self.states.version(&old.topic, id) else {
             return;
         };
@@ -159,7 +159,7 @@ impl Events {
 
     /// The state of an alert as an event, unless it has the level of the `old` one.
     fn repeat_after(&self, old: &Event, handler: &str) -> Option<Event> {
-        let id = &old.body.id;
+        let id = old.body.key();
         let StateVersion { position, level, .. } = self.states.version(&old.topic, id)?;
         let forgotten = || (level == Level::Ok).then(|| ok_without_texts(position, old.origin()));
         let state = self.states.topics().stored(&old.topic, id).or_else(forgotten)?;

@@ -49,7 +49,7 @@ impl Provisional {
 
     pub(super) fn contains(&self, event: &Event) -> bool {
         let ids = self.tasks.get(&event.body.data.task);
-        let span = ids.and_then(|ids| ids.get(&row_key(&event.topic, &event.body.id)));
+        let span = ids.and_then(|ids| ids.get(&row_key(&event.topic, event.body.key())));
         span.is_some_and(|span| (span.first..=span.last).contains(&event.body.position))
     }
 
@@ -107,10 +107,10 @@ impl Provisional {
         if self.tasks.get(task).is_none_or(|ids| ids.len() >= MAX_IDS) {
             return;
         }
-        let key = row_key(&event.topic, &event.body.id);
+        let key = row_key(&event.topic, event.body.key());
         let replaced = states.row(key).and_then(|state| self.confirmed(key, state));
         let topic = event.topic.clone();
-        let id = event.body.id.clone();
+        let id = event.body.key().clone();
         let new =
             Span { topic, id, first: position, last: position, replaced, offers: BTreeMap::new() };
         let ids = self.tasks.entry(task.clone()).or_default();
@@ -122,7 +122,7 @@ impl Provisional {
         let Offer { event, handler, .. } = offer;
         let position = event.body.position;
         let ids = self.tasks.get_mut(&event.body.data.task);
-        let span = ids.and_then(|ids| ids.get_mut(&row_key(&event.topic, &event.body.id)));
+        let span = ids.and_then(|ids| ids.get_mut(&row_key(&event.topic, event.body.key())));
         if let Some(span) = span.filter(|span| (span.first..=span.last).contains(&position)) {
             span.offers.insert((position, handler.clone()), (from, offer.clone()));
         }
@@ -131,13 +131,14 @@ impl Provisional {
     /// Takes an event out of its span, because what a receiver has got cannot be withdrawn.
     pub(super) fn confirm_delivered(&mut self, event: &Event) {
         let Some(ids) = self.tasks.get_mut(&event.body.data.task) else { return };
-        let key = row_key(&event.topic, &event.body.id);
+        let key = row_key(&event.topic, event.body.key());
         let body = &event.body;
         let Some(span) = ids.get_mut(&key).filter(|span| span.first <= body.position) else {
             return;
         };
         span.first = body.position.next(body.position.time);
-        span.replaced = Some(TopicState::new(&event.topic, &body.id, body.position, event.state()));
+        span.replaced =
+            Some(TopicState::new(&event.topic, body.key(), body.position, event.state()));
         if span.last < span.first {
             ids.remove(&key);
         }
@@ -171,7 +172,12 @@ impl Events {
     pub(super) fn restore_if_withdrawn(&mut self, event: &Event, handler: &str) {
         if !self.dedup.is_waiting(event, handler) {
             let body = &event.body;
-            self.merge_state(TopicState::new(&event.topic, &body.id, body.position, event.state()));
+            self.merge_state(TopicState::new(
+                &event.topic,
+                body.key(),
+                body.position,
+                event.state(),
+            ));
         }
     }
 

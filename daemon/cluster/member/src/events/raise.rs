@@ -16,7 +16,8 @@ use crate::persist::Record;
 impl Events {
     /// Takes an event or a refresh of a local task.
     pub(crate) fn raise(&mut self, event: Event) {
-        let Some(event) = self.hold_undecided(event) else { return };
+        let Some(mut event) = self.hold_undecided(event) else { return };
+        self.assign_key(&mut event);
         if self.order.is_ready_only_elsewhere(&event) {
             self.counters.warming_up += u64::from(!event.is_refresh);
         } else if event.is_refresh {
@@ -52,7 +53,7 @@ impl Events {
     /// The state that an event replaces, if a handler needs it to find the end of an incident.
     fn state_before(&self, event: &Event) -> Option<Arc<Event>> {
         self.handlers.external(&event.topic).find(|(_, handler)| handler.overrides_match())?;
-        let state = self.states.last_event(&event.topic, &event.body.id)?;
+        let state = self.states.last_event(&event.topic, event.body.key())?;
         (state.body.position < event.body.position).then_some(state)
     }
 
@@ -62,7 +63,7 @@ impl Events {
         for peer in self.order.peers() {
             let task = self.order.task(peer, &body.data.task);
             if task.is_none_or(|task| task.progress.is_taking_over) {
-                self.effects.push_back(Effect::PushState(peer, row_key(topic, &body.id)));
+                self.effects.push_back(Effect::PushState(peer, row_key(topic, body.key())));
             }
         }
     }
@@ -96,7 +97,7 @@ impl Events {
             if self.order.is_only_sender() {
                 position = last.next(event.body.time);
             } else if event.body.level != Level::Ok
-                && let Some(ended) = self.states.ended_by_task(&event.topic, &event.body.id)
+                && let Some(ended) = self.states.ended_by_task(&event.topic, event.body.key())
             {
                 position = position.max(ended.next(ended.time));
             }
@@ -109,7 +110,7 @@ impl Events {
     /// The latest position of an event's id that is stored or done.
     pub(super) fn last_position(&self, event: &Event) -> Position {
         let done = self.queues_of(event).map(|queue| self.dedup.done(queue));
-        done.fold(self.states.position(&event.topic, &event.body.id), Position::max)
+        done.fold(self.states.position(&event.topic, event.body.key()), Position::max)
     }
 
     pub(super) fn queues_of(&self, event: &Event) -> impl Iterator<Item = QueueId> {
@@ -147,7 +148,7 @@ impl Events {
             return;
         }
         let is_new = event.farewell().is_none()
-            && self.states.position(&event.topic, &event.body.id) < event.body.position;
+            && self.states.position(&event.topic, event.body.key()) < event.body.position;
         let event = if is_new { self.collect(Event::clone(&event)) } else { event };
         let added = self.enqueue(&event, vec![name.handler], Some(from));
         self.counters.offered += added as u64;
@@ -160,13 +161,13 @@ impl Events {
     /// time, is already there.
     pub(super) fn collect(&mut self, mut event: Event) -> Arc<Event> {
         if self.states.supersedes(&event) {
-            let known = self.states.topics().level_of(&event.topic, &event.body.id);
+            let known = self.states.topics().level_of(&event.topic, event.body.key());
             event.previous = known.map_or_default(|(level, _)| level);
             return Arc::new(event);
         }
         let collected = self.states.collect(event);
         if collected.remembered {
-            self.state_changed(&collected.event.topic, &collected.event.body.id);
+            self.state_changed(&collected.event.topic, collected.event.body.key());
         }
         if collected.event.forced.is_some() && collected.event.changed() {
             self.announce_ending(&collected.event.body);

@@ -22,7 +22,7 @@ impl Events {
             let Some(refreshed) = self.states.refresh(self.now.wall, &topic, body) else {
                 continue;
             };
-            self.reading_changed(&topic, &body.id, refreshed);
+            self.reading_changed(&topic, body.key(), refreshed);
             self.push_state(&topic, body);
         }
     }
@@ -68,7 +68,7 @@ impl Events {
     /// A pending event from the journal, which has it as it was raised. If a silence has held it
     /// back, it gets the reading of its alert's restored state.
     pub(super) fn refresh_restored(&self, event: Arc<Event>) -> Arc<Event> {
-        let Some(state) = self.states.last_event(&event.topic, &event.body.id) else {
+        let Some(state) = self.states.last_event(&event.topic, event.body.key()) else {
             return event;
         };
         let has_dropped = state.body.level < event.body.level;

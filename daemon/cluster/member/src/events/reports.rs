@@ -146,7 +146,7 @@ impl Events {
         // An event whose state came from another member first looks like a repeat of itself.
         let is_repeat =
             is_firing && !event.changed() && !self.group_messages.reporter().is_cause(&name, event);
-        let (state, reason) = match self.wait_reason(&name, &event.body.id) {
+        let (state, reason) = match self.wait_reason(&name, event.body.key()) {
             _ if is_repeat => (DeliveryState::Unchanged, String::new()),
             Some(WaitReason::Silenced(end)) => (DeliveryState::Silenced, format!("until {end}")),
             Some(WaitReason::Delivery) => (DeliveryState::Waiting, String::new()),
@@ -180,7 +180,7 @@ impl Events {
             return;
         };
         let EndedMessage { message, is_refused_again, report } = ended;
-        let group = &message.event.body.id;
+        let group = message.event.body.key();
         if !matches!(finished.end, End::Cancelled | End::Postponed { .. }) {
             self.failing.remove(QueueId(finished.key));
         }
@@ -188,14 +188,14 @@ impl Events {
         if !is_refused_again {
             for event in &message.news {
                 let Some(mut record) = self.finished_record(event, finished) else { continue };
-                if event.body.id != *group && record.reason.is_empty() {
+                if event.body.key() != group && record.reason.is_empty() {
                     record = record.in_group(group);
                 }
                 self.record(event, record);
             }
         }
         if message.news.is_empty() {
-            self.record_reminder(finished, group);
+            self.record_reminder(finished, &message.event.body.id);
         }
         let Some(report) = report else { return };
         let key = GroupKey::new(&finished.handler.topic, &finished.handler.handler, group);
@@ -203,7 +203,7 @@ impl Events {
         self.effects.push_back(Effect::PushReport(key));
         // A member that lacks these states would end the alerts.
         for member in self.order.peers() {
-            let keys = message.news.iter().map(|event| row_key(&event.topic, &event.body.id));
+            let keys = message.news.iter().map(|event| row_key(&event.topic, event.body.key()));
             self.effects.extend(keys.map(|key| Effect::PushState(member, key)));
         }
     }
@@ -239,7 +239,7 @@ impl Events {
 
     /// Replaces the offer of a placeholder: `to` gets the states that make the message due.
     pub(super) fn offer_states(&mut self, to: MemberId, event: &Event, handler: &str) {
-        let key = GroupKey::new(&event.topic, handler, &event.body.id);
+        let key = GroupKey::new(&event.topic, handler, event.body.key());
         let keys = self
             .group_messages
             .reporter()

@@ -27,7 +27,7 @@ struct FailingMessage {
 type EventKey = (Str, Position);
 
 fn key_of(event: &Event) -> EventKey {
-    (event.body.id.clone(), event.body.position)
+    (event.body.key().clone(), event.body.position)
 }
 
 impl FailingMessages {
@@ -111,7 +111,7 @@ impl Events {
         };
         for (handler, event) in self.failing.extract(queue, is_covered) {
             let was_sent =
-                report.alert(&event.body.id).is_some_and(|alert| alert.level == event.body.level);
+                report.alert(event.body.key()).is_some_and(|alert| alert.level == event.body.level);
             match report.senders.iter().max_by_key(|(_, at)| *at) {
                 Some((sender, _)) if was_sent => {
                     let record = self.new_record(&event, handler, DeliveryState::Done);

@@ -1,5 +1,5 @@
-//! Notices tasks that use the same alert id. The default id has only the measurement and the group,
-//! so two rules about one disk share it, and the recovery of one ends the incident of the other.
+//! Notices tasks that give their alerts the same ID with `.id()`, so that the recovery of one ends
+//! the incident of the other.
 
 use std::collections::BTreeMap;
 
@@ -28,9 +28,12 @@ struct TaskVersion {
 impl SharedIds {
     /// Call this before an event becomes the state of its id.
     pub(super) fn observe(&mut self, event: &Event, topics: &Topics, handlers: &Handlers) {
-        let id = &event.body.id;
+        let id = event.body.key();
         let task = &event.body.data.task;
-        if topics.is_repeat(event) || self.by_pair.len() >= MAX_PAIRS {
+        if event.body.default_id.is_some()
+            || topics.is_repeat(event)
+            || self.by_pair.len() >= MAX_PAIRS
+        {
             return;
         }
         let kinds = |topic: &str| {
@@ -50,7 +53,7 @@ impl SharedIds {
                     TaskVersion { task: other.origin.task, version: other.origin.version },
                 ];
                 pair.sort();
-                self.by_pair.insert(pair, id.clone());
+                self.by_pair.insert(pair, event.body.id.clone());
             }
         }
     }

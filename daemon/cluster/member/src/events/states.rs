@@ -8,8 +8,8 @@ use std::ops::Deref;
 use std::sync::Arc;
 
 use alert::{
-    AnonymousTopic, Body, Collected, CurrentAlert, Event, EventOrigin, EventState, Insertions,
-    Level, Position, Reading, Refreshed, SharedTopics, Source, TopicReader, Topics,
+    AnonymousTopic, Body, Collected, CurrentAlert, DefaultId, Event, EventOrigin, EventState,
+    Insertions, Level, Position, Reading, Refreshed, SharedTopics, Source, TopicReader, Topics,
 };
 use model::{Str, Time};
 use rpc::{RowKey, StateVersion, TopicState};
@@ -68,6 +68,28 @@ impl States {
         self.version(topic, id).map_or(Position::FIRST, |version| version.position)
     }
 
+    /// The position of the latest event that an alert node has under an ID. `rule` is `None` unless
+    /// that is a default ID. An ending that a change of the task has caused doesn't count.
+    pub(crate) fn position_of_rule(
+        &self,
+        topic: &str,
+        id: &str,
+        rule: Option<&DefaultId>,
+    ) -> Option<Position> {
+        let of_key = |key: &str| {
+            let version = self.version(topic, key);
+            version.filter(|_| self.ended_by_task(topic, key).is_none()).map(|last| last.position)
+        };
+        let Some(rule) = rule else { return of_key(id) };
+        let topics = self.topics();
+        if let Some(key) = topics.key_of_rule(topic, id, rule) {
+            return of_key(key);
+        }
+        // Of a recovery from before a restart, only the key and the position are known.
+        let is_unlisted = topics.level_of(topic, id).is_none();
+        of_key(&rule.key(id)).or_else(|| of_key(id).filter(|_| is_unlisted))
+    }
+
     /// The position of an alert's last event, if that is an [ending by its task](TaskEndings).
     pub(crate) fn ended_by_task(&self, topic: &str, id: &str) -> Option<Position> {
         self.task_endings.position(topic, id).filter(|ended| self.position(topic, id) <= *ended)
@@ -77,7 +99,7 @@ impl States {
     /// or true level.
     pub(super) fn supersedes(&self, event: &Event) -> bool {
         let new = StateVersion::from_event(event);
-        let known = self.version(&event.topic, &event.body.id);
+        let known = self.version(&event.topic, event.body.key());
         known.is_some_and(|known| known != new && known.position >= new.position)
     }
 
@@ -118,7 +140,7 @@ impl States {
         };
         let mut alerts: Vec<_> =
             self.topics().firing_alerts().map(with_origin).filter(matches).collect();
-        alerts.sort_by(|a, b| (&a.topic, &a.id).cmp(&(&b.topic, &b.id)));
+        alerts.sort_by(|a, b| (&a.topic, &a.id, &a.rule).cmp(&(&b.topic, &b.id, &b.rule)));
         alerts
     }
 
@@ -127,8 +149,9 @@ impl States {
         let collected = self.topics.write().collect(event);
         if collected.remembered {
             let event = &collected.event;
-            self.index.put(&event.topic, &event.body.id, StateVersion::from_event(event));
-            let Body { id, position, why_ended, .. } = &*event.body;
+            self.index.put(&event.topic, event.body.key(), StateVersion::from_event(event));
+            let Body { position, why_ended, .. } = &*event.body;
+            let id = event.body.key();
             self.task_endings.observe(&event.topic, id, *position, why_ended.as_ref());
         }
         collected
@@ -153,10 +176,10 @@ impl States {
     pub(super) fn refresh(&mut self, now: Time, topic: &Str, body: &Body) -> Option<Refreshed> {
         let refreshed = self.topics.write().refresh(now, topic, body)?;
         if refreshed == Refreshed::TrueLevel {
-            let position = self.position(topic, &body.id);
-            let reading = self.topics().reading(topic, &body.id);
+            let position = self.position(topic, body.key());
+            let reading = self.topics().reading(topic, body.key());
             let version = StateVersion::new(position, body.level, reading.as_deref());
-            self.index.put(topic, &body.id, version);
+            self.index.put(topic, body.key(), version);
         }
         Some(refreshed)
     }

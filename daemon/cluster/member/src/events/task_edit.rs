@@ -54,7 +54,9 @@ impl Events {
         let recoveries = self.moved_recoveries(edit);
         let reason = Ending::task_change(&edit.id, "was changed and no longer raises this alert");
         self.end_alerts(&ending, &edit.inline, &reason);
-        for CurrentAlert { topic, id, origin, .. } in vacated {
+        for alert in vacated {
+            let id = alert.key_in_topic();
+            let CurrentAlert { topic, origin, .. } = alert;
             let last = self.states.position(&topic, &id);
             self.replace_state(TopicState::new(&topic, &id, last, ok_without_texts(last, origin)));
         }
@@ -101,10 +103,11 @@ impl Events {
         new: &AlertTopics,
         version: u64,
     ) -> Option<TopicState> {
-        if self.has_state_of_version(topic, &alert.id, version) {
+        let key = &alert.key_in_topic();
+        if self.has_state_of_version(topic, key, version) {
             return None;
         }
-        let state = self.states.topics().stored(&alert.topic, &alert.id)?;
+        let state = self.states.topics().stored(&alert.topic, key)?;
         // An imported state stays without a node, so that the node still claims it and adds its
         // tags.
         let is_imported = state.origin.task.is_empty();
@@ -112,12 +115,7 @@ impl Events {
         let AlertTopics { category, inhibits, .. } = new.clone();
         let origin = EventOrigin { source, version, category, inhibits, ..state.origin };
         let state = EventState { origin, ..state };
-        Some(TopicState::new(
-            topic,
-            &alert.id,
-            self.states.position(&alert.topic, &alert.id),
-            state,
-        ))
+        Some(TopicState::new(topic, key, self.states.position(&alert.topic, key), state))
     }
 
     /// Stores a state right after both its own position and the state that it replaces.

@@ -15,7 +15,7 @@ use crate::output::{Output, Severity};
 
 impl Events {
     pub(crate) fn start_task(&mut self, task: TaskStarted) {
-        let TaskStarted { id, inline, version, progress } = task;
+        let TaskStarted { id, inline, version, progress, default_ids } = task;
         let topics = inline.keys().cloned().collect();
         for (topic, specs) in inline {
             self.states.show_topic(&topic);
@@ -36,6 +36,7 @@ impl Events {
         self.availability.remove_failure(&id);
         self.order.put_local_task(&id, version, progress);
         self.tasks.start(id.clone(), topics);
+        self.rivals.set_task(&id, default_ids);
         self.follow_script_edit(&id);
         self.drop_retired();
         self.tasks_changed([id]);
@@ -99,6 +100,7 @@ impl Events {
         let Some(topics) = self.tasks.stop(id) else { return Vec::new() };
         self.restart_undecided(id, false);
         self.order.stop_local_task(id);
+        self.rivals.set_task(id, Vec::new());
         self.effects.push_back(Effect::TasksChanged);
         for topic in &topics {
             self.handlers.retire(topic);
@@ -166,8 +168,16 @@ impl Events {
             tasks: self.tasks.announced().filter_map(describe).collect(),
             failed: self.availability.failed_here().cloned().collect(),
             is_leaving: self.availability.is_leaving(self.me),
+            behaviour: TaskList::BEHAVIOUR,
+            default_ids: self.rivals.announced(),
             ..TaskList::default()
         }
+    }
+
+    /// Call this when a peer has left the roster.
+    pub(crate) fn forget_tasks_of(&mut self, peer: MemberId) {
+        self.set_tasks_of(peer, TaskList::default());
+        self.rivals.remove_peer(peer);
     }
 
     pub(crate) fn set_tasks_of(&mut self, peer: MemberId, list: TaskList) {
@@ -175,6 +185,7 @@ impl Events {
         let worked_on = sent_by_peer.map(|pending| pending.event.body.data.task.clone()).collect();
         let changed = self.order.set_tasks_of(peer, list.tasks, &worked_on);
         self.availability.set_peer(peer, list.failed, list.is_leaving);
+        self.rivals.set_peer(peer, list.behaviour, list.default_ids);
         if self.availability.spreads_tasks() {
             let anonymous: Vec<Str> = self.states.topics().anonymous().cloned().collect();
             for topic in anonymous {

@@ -22,7 +22,7 @@ impl UnroutedAlerts {
             && self.alerts.len() < MAX_UNROUTED
             && notify::is_unrouted(handlers, event)
         {
-            self.alerts.insert((event.topic.clone(), event.body.id.clone()));
+            self.alerts.insert((event.topic.clone(), event.body.key().clone()));
         }
     }
 

@@ -39,11 +39,19 @@ impl Member {
     /// The position of the last event with this id in a topic. It is known even for an OK event
     /// from before a restart, which the topic has forgotten. An ending that a change of
     /// the task has caused doesn't count.
-    pub fn last_position(&self, topic: &str, id: &str) -> Option<alert::Position> {
-        let states = self.events.states();
-        let version =
-            states.version(topic, id).filter(|_| states.ended_by_task(topic, id).is_none());
-        version.map(|version| version.position)
+    pub fn last_position(
+        &self,
+        topic: &str,
+        id: &str,
+        rule: Option<&alert::DefaultId>,
+    ) -> Option<alert::Position> {
+        self.events.states().position_of_rule(topic, id, rule)
+    }
+
+    /// True unless a member that is up lacks the [behaviour](rpc::TaskList::BEHAVIOUR) of this
+    /// release.
+    pub fn all_are_upgraded(&self) -> bool {
+        self.events.all_are_upgraded()
     }
 
     /// The advertised RPC address.
@@ -208,13 +216,14 @@ impl Member {
         self.events.group_messages().reporter().group_alerts(id)
     }
 
-    /// Why a handler with `notify` has not reported the current level of an alert yet.
-    pub fn wait_reason(&self, handler: &HandlerName, id: &Str) -> Option<notify::WaitReason> {
-        self.events.wait_reason(handler, id)
+    /// Why a handler with `notify` has not reported the current level of the alert with this
+    /// [key](alert::join_key) yet.
+    pub fn wait_reason(&self, handler: &HandlerName, key: &Str) -> Option<notify::WaitReason> {
+        self.events.wait_reason(handler, key)
     }
 
     /// The firing alerts that none of the handlers of their topic matched: the topic and
-    /// the id of each.
+    /// the [key](alert::join_key) of each.
     pub fn unrouted_alerts(&self) -> impl Iterator<Item = &(Str, Str)> {
         self.events.unrouted_alerts()
     }

@@ -7,7 +7,7 @@ use std::time::Duration;
 use gossip::Status;
 use model::{BootGeneration, MemberId, Str, Time};
 use rand::seq::IndexedRandom as _;
-use rpc::{Digests, Request, SharedTable, TaskList};
+use rpc::{Digests, Request, SharedTable};
 
 use super::Member;
 use super::calls::Purpose;
@@ -127,7 +127,7 @@ impl Member {
     pub(super) fn update_peers(&mut self) {
         let ids = self.peer_ids();
         for (id, _) in self.peers.extract_if(.., |id, _| ids.binary_search(id).is_err()) {
-            self.events.set_tasks_of(id, TaskList::default());
+            self.events.forget_tasks_of(id);
         }
         self.events.set_alone(ids.is_empty());
         if !ids.is_empty() {

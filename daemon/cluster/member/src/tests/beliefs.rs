@@ -102,7 +102,8 @@ impl Run {
     fn start_task(&mut self, member: usize) {
         let inline = [(SCRIPT_TOPIC.into(), vec![spec(SCRIPT_TOPIC, "script", 0)])].into();
         let progress = rpc::TaskProgress::READY;
-        let task = TaskStarted { id: "t".into(), inline, version: 1, progress };
+        let task =
+            TaskStarted { default_ids: Vec::new(), id: "t".into(), inline, version: 1, progress };
         self.world.input(member, Input::TaskStarted(task));
     }
 

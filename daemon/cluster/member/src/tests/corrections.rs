@@ -19,7 +19,13 @@ fn cluster() -> World {
     world.put_handler(0, "cpu", "h", "post");
     for n in ALL {
         let progress = TaskProgress::READY;
-        let task = TaskStarted { id: "t".into(), inline: BTreeMap::new(), version: 1, progress };
+        let task = TaskStarted {
+            default_ids: Vec::new(),
+            id: "t".into(),
+            inline: BTreeMap::new(),
+            version: 1,
+            progress,
+        };
         world.input(n, Input::TaskStarted(task));
     }
     world.run(5 * SECOND);
@@ -162,7 +168,7 @@ fn an_alert_that_was_ended_stays_ok() {
     let mut world = cluster();
     raise(&mut world, &ALL, &alert(1, Critical));
     for n in ALL {
-        let alerts = [("cpu".into(), "a".into())].into();
+        let alerts = [("cpu".into(), "a".into(), None)].into();
         let ending = Ending { alerts, inline: BTreeMap::new(), reason: "ann ended it".into() };
         world.input(n, Input::EndAlerts(ending));
     }

@@ -101,7 +101,13 @@ fn start_site(site: Site, day: &Day) -> World {
         for member in site.runners(number) {
             let id = rule.name.into();
             let progress = TaskProgress::READY;
-            let started = TaskStarted { id, inline: BTreeMap::new(), version: 1, progress };
+            let started = TaskStarted {
+                default_ids: Vec::new(),
+                id,
+                inline: BTreeMap::new(),
+                version: 1,
+                progress,
+            };
             world.input(member, Input::TaskStarted(started));
         }
     }

@@ -43,7 +43,16 @@ fn inline(nodes: &[&str], version: u64) -> BTreeMap<Str, Vec<HandlerSpec>> {
 fn start(world: &mut World, n: usize, nodes: &[&str], version: u64) {
     let inline = inline(nodes, version);
     let progress = rpc::TaskProgress::READY;
-    world.input(n, Input::TaskStarted(TaskStarted { id: "t".into(), inline, version, progress }));
+    world.input(
+        n,
+        Input::TaskStarted(TaskStarted {
+            default_ids: Vec::new(),
+            id: "t".into(),
+            inline,
+            version,
+            progress,
+        }),
+    );
 }
 
 /// Raises an event of a node on all members that are up.
@@ -209,7 +218,7 @@ fn an_alert_that_a_change_has_ended_fires_again_with_an_old_timestamp() {
         for n in 0..members {
             if is_deleted {
                 let topics = [node("2i").source.name().clone(), "x".into()];
-                let alerts = topics.map(|topic| (topic, "a".into())).into();
+                let alerts = topics.map(|topic| (topic, "a".into(), None)).into();
                 let reason = crate::Ending::task_change("t", "was deleted");
                 let ending = crate::Ending { alerts, inline: inline(&["2i"], 1), reason };
                 world.input(n, Input::EndAlerts(ending));
@@ -224,7 +233,7 @@ fn an_alert_that_a_change_has_ended_fires_again_with_an_old_timestamp() {
         world.attempts.clear();
 
         let case = format!("{members} members, deleted: {is_deleted}, at {at}");
-        assert_eq!(world.member(0).last_position("x", "a"), None, "{case}");
+        assert_eq!(world.member(0).last_position("x", "a", None), None, "{case}");
         raise(&mut world, "2i x", version, Body::sample("a", Time(at)));
         world.run(40 * SECOND);
         let expect = format!("alert2 a CRITICAL v{version}-alert2, x a CRITICAL receiver");

@@ -328,7 +328,7 @@ fn a_moved_alert_can_still_be_ended_by_hand() {
     define(&mut world, 0, "h", "pager b");
     sent(&mut world);
     for member in 0..3 {
-        let alerts = [(TOPIC.into(), "x".into())].into();
+        let alerts = [(TOPIC.into(), "x".into(), None)].into();
         let ending = crate::Ending { alerts, inline: [].into(), reason: "ann ended it".into() };
         world.input(member, Input::EndAlerts(ending));
     }
@@ -345,8 +345,13 @@ fn deleting_a_topic_resolves_its_incidents() {
 /// Starts a version of a task whose alert node has these handlers.
 fn start_script(world: &mut World, member: usize, task: &str, version: u64, handlers: &[&str]) {
     let progress = rpc::TaskProgress::READY;
-    let started =
-        TaskStarted { id: task.into(), inline: script(task, handlers), version, progress };
+    let started = TaskStarted {
+        default_ids: Vec::new(),
+        id: task.into(),
+        inline: script(task, handlers),
+        version,
+        progress,
+    };
     world.input(member, Input::TaskStarted(started));
 }
 

@@ -65,6 +65,7 @@ fn many_tasks_that_start_together_are_pushed_in_few_calls() {
     let before = world.member(0).counters().calls_out;
     for n in 0..500 {
         let task = TaskStarted {
+            default_ids: Vec::new(),
             id: format!("t{n}").into(),
             inline: BTreeMap::new(),
             version: 1,

@@ -231,6 +231,7 @@ fn inline_task(warm: bool) -> Input {
     let spec = HandlerSpec::from_json(spec.to_string().as_bytes()).expect("valid");
     let inline = [(TOPIC.into(), vec![spec])].into();
     Input::TaskStarted(TaskStarted {
+        default_ids: Vec::new(),
         id: "t".into(),
         inline,
         version: 1,
@@ -467,7 +468,13 @@ fn deploying_other_tasks_does_not_offer_waiting_events_again() {
         for n in 0..3 {
             let id = format!("other{task}").into();
             let progress = rpc::TaskProgress::READY;
-            let started = TaskStarted { id, inline: [].into(), version: 1, progress };
+            let started = TaskStarted {
+                default_ids: Vec::new(),
+                id,
+                inline: [].into(),
+                version: 1,
+                progress,
+            };
             world.input(n, Input::TaskStarted(started));
         }
         world.run(Duration::from_millis(100));

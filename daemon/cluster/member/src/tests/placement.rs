@@ -24,7 +24,13 @@ fn cluster() -> (World, [usize; 4]) {
 }
 
 fn start(world: &mut World, n: usize, progress: TaskProgress) {
-    let task = TaskStarted { id: "t".into(), inline: BTreeMap::new(), version: 1, progress };
+    let task = TaskStarted {
+        default_ids: Vec::new(),
+        id: "t".into(),
+        inline: BTreeMap::new(),
+        version: 1,
+        progress,
+    };
     world.input(n, Input::TaskStarted(task));
     world.run(5 * SECOND);
 }

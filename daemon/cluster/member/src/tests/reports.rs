@@ -372,7 +372,7 @@ fn a_forced_recovery_is_one_row_of_the_history_whichever_member_sends_it() {
         let mut world = cluster("{}");
         world.raise(&ALL, "t", "a1", 1);
         world.run(SECOND);
-        let alerts = [("t".into(), "a1".into())].into();
+        let alerts = [("t".into(), "a1".into(), None)].into();
         let ending = Ending { alerts, inline: BTreeMap::new(), reason: "it is gone".to_owned() };
         world.input(member, Input::EndAlerts(ending));
         world.run(MINUTE);

@@ -29,7 +29,13 @@ fn before_restart() -> World {
 fn restart(world: &mut World) {
     world.start(RESTARTED);
     let progress = rpc::TaskProgress::READY;
-    let task = TaskStarted { id: "t".into(), inline: [].into(), version: 1, progress };
+    let task = TaskStarted {
+        default_ids: Vec::new(),
+        id: "t".into(),
+        inline: [].into(),
+        version: 1,
+        progress,
+    };
     world.input(RESTARTED, Input::TaskStarted(task));
 }
 

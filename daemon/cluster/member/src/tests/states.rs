@@ -25,6 +25,7 @@ fn shown(world: &World, topic: &str) -> Vec<Vec<(String, i64, Level, String)>> {
 fn task(topic: &str) -> Input {
     let inline = BTreeMap::from([(topic.into(), Vec::new())]);
     Input::TaskStarted(TaskStarted {
+        default_ids: Vec::new(),
         id: "t".into(),
         inline,
         version: 1,
@@ -217,6 +218,7 @@ fn an_event_of_a_task_that_is_warming_up_is_neither_stored_nor_published() {
     world.put_handler(0, "out", "h", "post");
     for n in 0..3 {
         let task = TaskStarted {
+            default_ids: Vec::new(),
             id: "t".into(),
             inline: BTreeMap::new(),
             version: 1,
@@ -244,6 +246,7 @@ fn a_recovery_that_a_member_hears_of_first_arrives_and_its_alert_outlives_a_rest
     let mut world = World::cluster(2);
     world.put_handler(0, "cpu", "h", "post");
     let task = || TaskStarted {
+        default_ids: Vec::new(),
         id: "t".into(),
         inline: BTreeMap::new(),
         version: 1,

@@ -23,6 +23,7 @@ fn started(handlers: &[&str]) -> Input {
     };
     let inline = [(TOPIC.into(), handlers.iter().map(spec).collect())].into();
     Input::TaskStarted(TaskStarted {
+        default_ids: Vec::new(),
         id: "t".into(),
         inline,
         version: 1,

@@ -10,6 +10,7 @@ const SECOND: Duration = Duration::from_secs(1);
 
 fn runs(world: &mut World, n: usize, warm: bool) {
     let task = TaskStarted {
+        default_ids: Vec::new(),
         id: "t".into(),
         inline: BTreeMap::new(),
         version: 1,

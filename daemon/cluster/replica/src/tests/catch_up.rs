@@ -48,11 +48,11 @@ enum Fault {
 struct Topic(RefCell<BTreeMap<String, Arc<Body>>>);
 
 impl engine::World for Topic {
-    fn topic_state(&self, _: &str, id: &str) -> Option<EventState> {
+    fn topic_state(&self, _: &str, id: &str, _: Option<&alert::DefaultId>) -> Option<EventState> {
         self.0.borrow().get(id).map(|body| body.state())
     }
 
-    fn last_position(&self, _: &str, id: &str) -> Option<Position> {
+    fn last_position(&self, _: &str, id: &str, _: Option<&alert::DefaultId>) -> Option<Position> {
         self.0.borrow().get(id).map(|body| body.position)
     }
 }

@@ -58,12 +58,22 @@ struct TaskWorld<'a> {
 }
 
 impl engine::World for TaskWorld<'_> {
-    fn topic_state(&self, topic: &str, id: &str) -> Option<EventState> {
-        self.member.topics().stored(topic, id)
+    fn topic_state(
+        &self,
+        topic: &str,
+        id: &str,
+        rule: Option<&alert::DefaultId>,
+    ) -> Option<EventState> {
+        self.member.topics().state_of_rule(topic, id, rule)
     }
 
-    fn last_position(&self, topic: &str, id: &str) -> Option<alert::Position> {
-        self.member.last_position(topic, id)
+    fn last_position(
+        &self,
+        topic: &str,
+        id: &str,
+        rule: Option<&alert::DefaultId>,
+    ) -> Option<alert::Position> {
+        self.member.last_position(topic, id, rule)
     }
 
     fn claim_outage_alert(&self, audience: &Str, id: &Str) -> bool {
@@ -272,6 +282,7 @@ impl World {
         index.insert(TaskKey(0), &compiled.settings.dbrps, &compiled.plan.wanted());
         let task = rules::start(&compiled);
         let inline: BTreeMap<_, _> = task.handlers().into_iter().collect();
+        let default_ids = task.default_ids();
         let now = self.moment(n);
         if is_alone && inherited.is_none() {
             self.observed.loaded = self.now;
@@ -307,7 +318,10 @@ impl World {
         if is_edited {
             self.save(n, &id);
         }
-        self.input(n, Input::TaskStarted(TaskStarted { id, inline, version, progress }));
+        self.input(
+            n,
+            Input::TaskStarted(TaskStarted { id, inline, version, progress, default_ids }),
+        );
     }
 
     /// Lets a task finish, and removes it from its process.

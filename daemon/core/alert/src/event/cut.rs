@@ -8,7 +8,7 @@ use std::sync::Arc;
 use model::{Str, Value};
 
 use super::Event;
-use crate::{Series, SeriesRow};
+use crate::{Series, SeriesRow, join_key};
 
 /// Maximum size of an event, measured by [`Event::weight`].
 pub const MAX_EVENT_BYTES: usize = 4 << 20;
@@ -27,6 +27,7 @@ impl Event {
         for text in [&mut body.id, &mut body.message, &mut body.data.group] {
             *text = head(text, SHARE);
         }
+        body.key_with_rule = body.key_with_rule.as_ref().map(|_| join_key(&body.id, body.rule()));
         body.details.cut(SHARE);
         let data = &mut body.data;
         let mut room = SHARE;

@@ -3,14 +3,17 @@
 
 use model::{Str, Time};
 
-use super::{Entry, Topics};
-use crate::{EventOrigin, Level};
+use super::{Entry, Topics, id_in};
+use crate::{EventOrigin, Level, join_key, split_key};
 
 /// The last event of an id in one topic.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct CurrentAlert {
     pub topic: Str,
     pub id: Str,
+    /// The rule in its [key](join_key), or empty.
+    #[serde(default)]
+    pub rule: Str,
     pub level: Level,
     /// True if only `keepFor` holds the alert at its level.
     pub is_recovering: bool,
@@ -33,6 +36,11 @@ impl CurrentAlert {
         self.origin.participant().inhibits(other.origin.participant())
     }
 
+    /// Identifies the alert in its topic.
+    pub fn key_in_topic(&self) -> Str {
+        join_key(&self.id, &self.rule)
+    }
+
     /// Identifies the alert across topics: its source (or else its topic), and its id.
     pub fn key(&self) -> (&Str, &Str) {
         let source = self.origin.source.name();
@@ -41,7 +49,7 @@ impl CurrentAlert {
 }
 
 impl Entry {
-    fn current(&self, topic: &Str, id: &Str) -> CurrentAlert {
+    fn current(&self, topic: &Str, key: &Str) -> CurrentAlert {
         let (message, duration, origin, why_ended) = match self {
             Self::Event(event) => {
                 let body = &event.body;
@@ -57,7 +65,8 @@ impl Entry {
         let since = if level == Level::Ok { time } else { time.minus(duration) };
         CurrentAlert {
             topic: topic.clone(),
-            id: id.clone(),
+            id: id_in(key),
+            rule: split_key(key).1.into(),
             level,
             is_recovering: self.true_level() < level,
             message,

@@ -8,7 +8,7 @@ use model::Str;
 use rustc_hash::FxHashMap;
 
 use super::{Entry, Topics};
-use crate::{Body, Level, Source};
+use crate::{Body, Level, Source, split_key};
 
 /// The alerts that were firing at one moment, by the node that raised them.
 #[derive(Debug, Default)]
@@ -83,12 +83,12 @@ impl Topics {
         for (name, topic) in self.open.iter().filter(|(_, topic)| topic.level() > Level::Ok) {
             // This pass does nothing else, so the processor can wait for many events at once.
             let firing = topic.states.iter().filter(|(_, entry)| entry.level() > Level::Ok);
-            let firing = firing.map(|(id, entry)| {
+            let firing = firing.map(|(key, entry)| {
                 let (source, group) = match entry {
                     Entry::Event(event) => (&event.body.source, &event.body.data.group),
                     Entry::Restored(state) => (&state.origin.source, &state.origin.group),
                 };
-                (source, TopicLevel { id, group, level: entry.level() })
+                (source, TopicLevel { id: split_key(key).0, group, level: entry.level() })
             });
             let firing: Vec<_> = firing.collect();
 

@@ -24,7 +24,7 @@ impl Topics {
     /// alert at that level, or has newer data.
     pub fn refresh(&mut self, now: Time, topic: &str, body: &Body) -> Option<Refreshed> {
         let new = body.reading.as_ref()?;
-        let entry = self.entry_mut(topic, &body.id)?;
+        let entry = self.entry_mut(topic, body.key())?;
         let (source, group) = match &*entry {
             Entry::Event(event) => (&event.body.source, &event.body.data.group),
             Entry::Restored(state) => (&state.origin.source, &state.origin.group),

@@ -5,7 +5,7 @@ use std::ops::{Deref, DerefMut};
 use std::sync::{Arc, PoisonError, RwLock};
 
 use super::{EventState, Topics};
-use crate::{Participant, Source};
+use crate::{DefaultId, Participant, Source};
 
 /// The owner of the topics, which alone can change them. No write can be waiting while the owner
 /// reads, so even a long read never blocks a [`TopicReader`].
@@ -36,9 +36,14 @@ impl SharedTopics {
 }
 
 impl TopicReader {
-    /// See [`Topics::stored`].
-    pub fn stored(&self, topic: &str, id: &str) -> Option<EventState> {
-        self.0.read().unwrap_or_else(PoisonError::into_inner).stored(topic, id)
+    /// See [`Topics::state_of_rule`].
+    pub fn state_of_rule(
+        &self,
+        topic: &str,
+        id: &str,
+        rule: Option<&DefaultId>,
+    ) -> Option<EventState> {
+        self.0.read().unwrap_or_else(PoisonError::into_inner).state_of_rule(topic, id, rule)
     }
 
     /// True if an alert in a topic inhibits this one, and its source `counts`.

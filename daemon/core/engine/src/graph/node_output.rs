@@ -328,16 +328,28 @@ impl Out<'_> {
     }
 
     /// State of an event in a topic, including effects of this task that were not polled yet.
-    pub(crate) fn topic_state(&self, topic: &str, id: &str) -> Option<alert::EventState> {
-        let pending =
-            self.context.effects.iter().rev().find_map(|effect| effect.event_state(topic, id));
-        pending.or_else(|| self.world.topic_state(topic, id))
+    pub(crate) fn topic_state(
+        &self,
+        topic: &str,
+        id: &str,
+        rule: Option<&alert::DefaultId>,
+    ) -> Option<alert::EventState> {
+        let effects = self.context.effects.iter().rev();
+        let mut pending = effects.filter_map(|effect| effect.event_state(topic, id));
+        let own = pending.find(|state| rule.is_none_or(|rule| rule.has_raised(&state.origin)));
+        own.or_else(|| self.world.topic_state(topic, id, rule))
     }
 
     /// True if the topic has had an event with this id at or after this position. Rounds are
     /// ignored, because only the member knows them.
-    pub(crate) fn has_passed(&self, topic: &str, id: &str, position: Position) -> bool {
-        let last = self.world.last_position(topic, id);
+    pub(crate) fn has_passed(
+        &self,
+        topic: &str,
+        id: &str,
+        rule: Option<&alert::DefaultId>,
+        position: Position,
+    ) -> bool {
+        let last = self.world.last_position(topic, id, rule);
         last.is_some_and(|last| position <= Position { round: position.round, ..last })
     }
 

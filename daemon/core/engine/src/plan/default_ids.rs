@@ -1,8 +1,7 @@
-//! Finds the rules that can give their alerts the same default id. That id has only the measurement
-//! and the group, so the recovery of one rule ends the incident of the other.
+//! Works out what the default IDs of an alert node consist of, so that members can tell which rules
+//! may have the same ones.
 
-use std::collections::BTreeMap;
-
+use alert::DefaultId;
 use model::Str;
 
 use super::{Plan, PlannedNode};
@@ -11,95 +10,21 @@ use crate::node::alert::Alert;
 use crate::node::from::FromDefinition;
 use crate::node::query::QueryDefinition;
 
-/// The default ids of some tasks.
-#[derive(Default)]
-pub struct DefaultIds {
-    /// Each id with the first task that has it, by where the alerts go: `topic alerts`, or the kind
-    /// of an inline handler that keeps incidents.
-    by_place: BTreeMap<String, Vec<(DefaultId, Str)>>,
-}
-
-/// What the default ids of one alert node consist of. `None` is a part that depends on the data.
-#[derive(Clone, PartialEq, Eq)]
-struct DefaultId {
-    name: Option<Name>,
-    tags: Option<Vec<Str>>,
-}
-
-#[derive(Clone, PartialEq, Eq)]
-enum Name {
-    Measurement(Str),
-    /// The hash of the call that renames the data, such as `streamName`.
-    Renamed(u32),
-}
-
-impl DefaultIds {
-    /// Adds the alerts of a task. Returns a warning if one can have the id of an earlier one.
-    pub fn add(&mut self, task: &str, plan: &Plan) -> Option<String> {
-        let mut warning = None;
-        for (place, id) in plan.default_ids() {
-            let known = self.by_place.entry(place.clone()).or_default();
-            if let Some((_, other)) = known.iter().find(|(other, _)| other.may_equal(&id)) {
-                warning.get_or_insert_with(|| describe(task, other, &place));
-            }
-            if known.iter().all(|(other, _)| *other != id) {
-                known.push((id, task.into()));
-            }
-        }
-        warning
-    }
-}
-
-fn describe(task: &str, other: &str, place: &str) -> String {
-    let (who, advice) = if task == other {
-        ("two of its alerts send".to_owned(), "give each its own .id()")
-    } else {
-        (
-            format!("this task and task {other} send"),
-            "add .id('{{ .TaskName }}/{{ .Group }}') to the alert",
-        )
-    };
-    format!(
-        "{who} to {place} and can have the same default ID, so a recovery from one may resolve \
-         the other's incident: {advice}"
-    )
-}
-
-impl DefaultId {
-    fn may_equal(&self, other: &Self) -> bool {
-        let names = self.name.as_ref().zip(other.name.as_ref());
-        let tags = self.tags.as_ref().zip(other.tags.as_ref());
-        names.is_none_or(|(a, b)| a == b) && tags.is_none_or(|(a, b)| a == b)
-    }
-}
-
 impl Plan {
-    /// True if [`DefaultIds::add`] could warn about this task.
-    pub fn has_default_id(&self) -> bool {
-        !self.default_ids().is_empty()
-    }
-
-    fn default_ids(&self) -> Vec<(String, DefaultId)> {
-        let mut all = Vec::new();
-        for node in &*self.nodes {
-            let Some(alert) = node.get::<Alert>() else { continue };
-            // The default id of a `deadman` names its task.
-            let (template, is_deadman) = alert.id_template();
-            if template.is_some() || is_deadman {
-                continue;
-            }
-            let id = DefaultId { name: self.name_at(node), tags: self.group_tags_at(node) };
-            let kinds = alert.handlers.iter().map(|handler| handler.kind.name);
-            let pagers = kinds.filter(|kind| receiver::keeps_incidents(kind));
-            let mut places: Vec<String> = pagers.map(str::to_owned).collect();
-            places.sort();
-            places.dedup();
-            if !alert.topic.is_empty() {
-                places.push(format!("topic {}", alert.topic));
-            }
-            all.extend(places.into_iter().map(|place| (place, id.clone())));
-        }
-        all
+    /// Returns `None` unless the node with this name keeps the default ID of `alert`. That of a
+    /// `deadman` names its task, so no other rule has it.
+    pub(crate) fn default_id(&self, task: &Str, name: &str) -> Option<DefaultId> {
+        let keeps_default = |node: &&PlannedNode| {
+            node.get::<Alert>().is_some_and(|alert| alert.id_template() == (None, false))
+        };
+        let nodes = || self.nodes.iter().filter(keeps_default);
+        let node = nodes().find(|node| *node.name == *name)?;
+        Some(DefaultId {
+            task: task.clone(),
+            node: (nodes().count() > 1).then(|| name.into()),
+            measurement: self.name_at(node),
+            tags: self.group_tags_at(node),
+        })
     }
 
     /// The node, and the nodes before each `|` that leads to it.
@@ -107,20 +32,23 @@ impl Plan {
         std::iter::successors(Some(node), |node| Some(&self.nodes[*node.inputs.first()?]))
     }
 
-    fn name_at(&self, node: &PlannedNode) -> Option<Name> {
-        self.ancestors(node).find_map(|node| {
+    /// The measurement of a node's data. `None` if a node renames it, or the data decides.
+    fn name_at(&self, node: &PlannedNode) -> Option<Str> {
+        for node in self.ancestors(node) {
             if let Some(from) = node.get::<FromDefinition>() {
-                let name = &from.filter.measurement;
-                return (!name.is_empty()).then(|| Name::Measurement(name.clone()));
+                return Some(from.filter.measurement.clone()).filter(|name| !name.is_empty());
             }
             if let Some(query) = node.get::<QueryDefinition>() {
                 return queried_name(query.measurements()?);
             }
             if node.kind.label == "stats" {
-                return Some(Name::Measurement("stats".into()));
+                return Some("stats".into());
             }
-            node.calls.measurement.map(Name::Renamed)
-        })
+            if node.calls.measurement.is_some() {
+                break;
+            }
+        }
+        None
     }
 
     fn group_tags_at(&self, node: &PlannedNode) -> Option<Vec<Str>> {
@@ -140,7 +68,7 @@ impl Plan {
 }
 
 /// The measurement in `"telegraf"."autogen"."cpu"`. `None` for a pattern, a list or a subquery.
-fn queried_name(source: &str) -> Option<Name> {
+fn queried_name(source: &str) -> Option<Str> {
     if source.contains(['/', ',', '(']) {
         return None;
     }
@@ -148,7 +76,7 @@ fn queried_name(source: &str) -> Option<Name> {
         Some(quoted) => quoted.rsplit('"').next(),
         None => source.rsplit('.').next(),
     };
-    name.map(|name| Name::Measurement(name.into()))
+    name.map(Str::from)
 }
 
 #[cfg(test)]
@@ -157,8 +85,6 @@ mod tests {
 
     use super::*;
     use crate::{Definition, Functions};
-
-    const LOAD: &str = "stream|from('system').groupBy('host')|alert().topic('t')";
 
     fn plan(script: &str) -> Plan {
         let definition = Definition {
@@ -171,45 +97,33 @@ mod tests {
         Plan::build(script, definition).expect(script)
     }
 
-    fn warning(scripts: &[&str]) -> Option<String> {
-        let mut ids = DefaultIds::default();
-        let mut tasks = ["a", "b"].into_iter().zip(scripts);
-        tasks.find_map(|(id, script)| ids.add(id, &plan(script)))
+    fn default_ids(task: &str, script: &str) -> Vec<DefaultId> {
+        let plan = plan(script);
+        plan.nodes.iter().filter_map(|node| plan.default_id(&task.into(), &node.name)).collect()
     }
 
     #[test]
-    fn ids_collide_if_the_measurement_the_tags_and_the_topic_can_be_equal() {
+    fn ids_collide_if_the_measurement_and_the_tags_can_be_equal() {
         let query = r#"batch|query('SELECT v FROM "d"."r"."system"').period(1m).every(1m)"#;
         let system = "stream|from('system').groupBy('host')";
+        let load = default_ids("a", &format!("{system}|alert()")).remove(0);
         for (start, end, collides) in [
-            (system, "|window().period(1m)|min('v')|alert().topic('t')", true),
-            ("stream|from('system')", "|groupBy('host')|alert().topic('t')", true),
-            ("stream|from()", ".groupBy(*)|alert().topic('t')", true),
-            (query, ".groupBy('host')|alert().topic('t')", true),
-            (query, "|alert().topic('t')", false),
-            ("stream|from('cpu')", ".groupBy('host')|alert().topic('t')", false),
-            (system, "|groupBy('host', 'cpu')|alert().topic('t')", false),
-            (system, "|union(stream|from('m')).rename('all')|alert().topic('t')", false),
-            (system, "|alert().topic('u')", false),
-            (system, "|alert().id('a').topic('t')", false),
-            (system, "|deadman(0.0, 1m).topic('t')", false),
+            (system, "|window().period(1m)|min('v')|alert()", true),
+            ("stream|from('system')", "|groupBy('host')|alert()", true),
+            ("stream|from()", ".groupBy(*)|alert()", true),
+            (query, ".groupBy('host')|alert()", true),
+            (query, "|alert()", false),
+            ("stream|from('cpu')", ".groupBy('host')|alert()", false),
+            (system, "|groupBy('host', 'cpu')|alert()", false),
+            (system, "|alert().id('a')", false),
+            (system, "|deadman(0.0, 1m)", false),
         ] {
-            let found = warning(&[LOAD, &format!("{start}{end}")]);
-            assert_eq!(found.is_some(), collides, "{start}{end}");
-            assert!(
-                found.is_none_or(|text| text.starts_with("this task and task a send to topic t "))
-            );
+            let found = default_ids("b", &format!("{start}{end}"));
+            assert_eq!(found.iter().any(|id| id.collides_with(&load)), collides, "{start}{end}");
         }
-    }
+        assert_eq!(load.node, None);
 
-    #[test]
-    fn pagers_in_scripts_and_the_alerts_of_one_task_count_too() {
-        let with = |handler| LOAD.replace(".topic('t')", handler);
-        let pager = with(".pagerDuty2().pagerDuty2()");
-        assert_eq!(warning(&[&pager]), None);
-        assert!(warning(&[&pager, &pager]).expect("a warning").contains("to pagerduty2"));
-        assert_eq!(warning(&[&with(".slack()"), &with(".slack()")]), None);
-        let twice = format!("{LOAD}\n{LOAD}");
-        assert!(warning(&[&twice]).expect("a warning").starts_with("two of its alerts"));
+        let two = default_ids("a", &format!("{system}|alert()\n{system}|alert()"));
+        assert!(two[0].collides_with(&two[1]));
     }
 }

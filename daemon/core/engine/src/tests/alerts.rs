@@ -154,7 +154,12 @@ impl Known {
 }
 
 impl World for Known {
-    fn topic_state(&self, topic: &str, id: &str) -> Option<EventState> {
+    fn topic_state(
+        &self,
+        topic: &str,
+        id: &str,
+        _: Option<&alert::DefaultId>,
+    ) -> Option<EventState> {
         self.0.get(&(topic.to_owned(), id.to_owned())).cloned()
     }
 }

@@ -206,13 +206,23 @@ fn a_backlog_ends_only_an_alert_from_before_the_outage() {
     /// The host was reported as down at this time.
     struct Reported(Time);
     impl World for Reported {
-        fn topic_state(&self, _: &str, id: &str) -> Option<alert::EventState> {
+        fn topic_state(
+            &self,
+            _: &str,
+            id: &str,
+            _: Option<&alert::DefaultId>,
+        ) -> Option<alert::EventState> {
             let body =
                 alert::Body { level: alert::Level::Critical, ..alert::Body::sample(id, self.0) };
             id.starts_with("k=a").then(|| body.state())
         }
 
-        fn last_position(&self, _: &str, id: &str) -> Option<alert::Position> {
+        fn last_position(
+            &self,
+            _: &str,
+            id: &str,
+            _: Option<&alert::DefaultId>,
+        ) -> Option<alert::Position> {
             id.starts_with("k=a").then(|| alert::Position::at(self.0))
         }
     }

@@ -84,7 +84,7 @@ impl IncidentQuery {
         let mut more = false;
         for record in records.into_iter().filter(self.matcher()) {
             let key = record.key();
-            let alert = (record.task.clone(), record.id.clone());
+            let alert = (record.task.clone(), record.key_in_topic());
             let is_new = !alerts.contains_key(&alert);
             let progress = alerts.entry(alert).or_insert_with(|| Progress::new(&record));
             let (time, level, ..) = key;
@@ -170,6 +170,7 @@ impl AlertRecord {
             no_recoveries: origin.no_recoveries,
             level: alert.level,
             id: head(&alert.id, MAX_MESSAGE),
+            rule: alert.rule.clone(),
             task: origin.task.clone(),
             node: origin.source.node().into(),
             message: alert.message.clone(),
@@ -200,11 +201,15 @@ impl AlertRecord {
 impl Incident {
     /// Divides merged records into incidents, and returns them oldest first.
     pub fn split(mut records: Vec<AlertRecord>) -> Vec<Self> {
-        records.sort_by_cached_key(|record| (record.task.clone(), record.id.clone(), record.key()));
+        records.sort_by_cached_key(|record| {
+            (record.task.clone(), record.key_in_topic(), record.key())
+        });
         let mut incidents = Vec::<Self>::new();
         for record in records {
-            let is_same_alert =
-                |last: &&mut Self| last.first().id == record.id && last.first().task == record.task;
+            let is_same_alert = |last: &&mut Self| {
+                let AlertRecord { id, rule, task, .. } = last.first();
+                (id, rule, task) == (&record.id, &record.rule, &record.task)
+            };
             let start = match incidents.last_mut().filter(is_same_alert) {
                 Some(last) if last.is_continued_by(&record) => {
                     last.records.push(record);
@@ -236,7 +241,7 @@ impl Incident {
         // An alert that recovers and fires again between two messages stays in them, without news.
         let mut reported = BTreeSet::new();
         incidents.retain(|incident| {
-            let id = &incident.first().id;
+            let id = &incident.first().key_in_topic();
             let latest = incident.deliveries_in(group).filter(|(time, _)| *time <= sent).max();
             match latest {
                 Some((_, Level::Ok)) => reported.remove(id),
@@ -343,7 +348,7 @@ impl Incident {
 
     /// The alert as it was at its peak. The history has no annotations.
     pub fn to_alert(&self, topic: &str) -> CurrentAlert {
-        let AlertRecord { id, level, message, time, task, node, tags, .. } = self.peak();
+        let AlertRecord { id, rule, level, message, time, task, node, tags, .. } = self.peak();
         let origin = EventOrigin {
             source: Source::for_node(None, task, node),
             task: task.clone(),
@@ -353,6 +358,7 @@ impl Incident {
         CurrentAlert {
             topic: topic.into(),
             id: id.clone(),
+            rule: rule.clone(),
             level: *level,
             is_recovering: false,
             why_ended: None,

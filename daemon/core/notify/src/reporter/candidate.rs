@@ -152,7 +152,7 @@ impl Candidate {
     pub(super) fn current(&self, facts: &Facts<'_>, level: Level) -> Arc<Event> {
         let own = &self.event.body;
         // The reporter is not told of refreshes that only change the text.
-        let state = (facts.state)(&self.event.topic, &own.id);
+        let state = (facts.state)(&self.event.topic, own.key());
         let same =
             state.filter(|state| (state.body.time, state.body.level) == (own.time, own.level));
         let mut event = match same.and_then(|state| state.body.reading.clone()) {
@@ -259,7 +259,7 @@ impl Candidate {
             return Some(reason);
         }
         if let Some(cause) = facts.inhibitions.cause_of(&self.event) {
-            return Some(WaitReason::Inhibited(cause.clone()));
+            return Some(WaitReason::Inhibited(cause.into()));
         }
         if policy.after.is_some()
             && let Some(acknowledgement) = facts.acknowledgements.covering(&self.event)

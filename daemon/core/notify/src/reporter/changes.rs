@@ -63,7 +63,7 @@ impl Reporter {
     /// The report of an alert that a handler sent before it had `notify`.
     pub fn adopted_report(&self, now: Time, name: &HandlerName, state: &Event) -> Report {
         let HandlerName { topic, handler } = name.clone();
-        let group = state.body.id.clone();
+        let group = state.body.key().clone();
         let known = self.report(GroupKey::new(&topic, &handler, &group)).cloned();
         let before = known.unwrap_or(Report {
             topic,
@@ -78,7 +78,7 @@ impl Reporter {
         let body = &state.body;
         // All members compute the same report, and reminders count from the last event.
         let at = body.time.min(now);
-        let (id, level, position) = (body.id.clone(), body.level, body.position);
+        let (id, level, position) = (body.key().clone(), body.level, body.position);
         before.followed_by(at, [ReportedAlert { id, level, position, at, tags: None }].into_iter())
     }
 }

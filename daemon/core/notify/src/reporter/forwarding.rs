@@ -66,7 +66,7 @@ impl Reporter {
         }
 
         let author = &self.acknowledgement_to_forward(facts, key)?.author;
-        let mut body = Body::from_rows(&group.id, "", facts.now, Vec::new());
+        let mut body = Body::from_rows("", "", facts.now, Vec::new()).with_key(group.id.clone());
         body.message = format!("Acknowledged in Kapacitor by {author}").into();
         Some(Arc::new(Event::new(topic.clone(), Arc::new(body))))
     }

@@ -130,7 +130,7 @@ impl Group {
 
     /// The worse state that an alert had before its current one, if that is still to be reported.
     pub(super) fn peak<'a>(&self, alert: &'a Candidate) -> Option<&'a Arc<Event>> {
-        alert.peak.as_ref().filter(|peak| self.unreported(&peak.body.id).is_some())
+        alert.peak.as_ref().filter(|peak| self.unreported(peak.body.key()).is_some())
     }
 
     /// Stops waiting for the states that the report mentions. See [`MAX_LAG`].

@@ -69,7 +69,8 @@ impl Line {
 
     /// Gives the alert all of its tags, or those that the receiver identifies it by.
     fn set_tags(&mut self, group: &Group, keeps_tags: bool) {
-        let reported = group.reported(&self.event.body.id).filter(|alert| alert.level != Level::Ok);
+        let reported =
+            group.reported(self.event.body.key()).filter(|alert| alert.level != Level::Ok);
         let kept = if keeps_tags { reported.and_then(|alert| alert.tags.clone()) } else { None };
         let data = &mut Arc::make_mut(&mut Arc::make_mut(&mut self.event).body).data;
         data.tags = kept.unwrap_or_else(|| data.alert_tags().to_tags());
@@ -104,7 +105,7 @@ pub(super) fn compose(
     lines.sort_by_key(|line| (Reverse(line.event.body.level), line.news.is_none()));
     let news: Vec<_> = lines.iter().filter_map(|line| line.news.clone()).collect();
     let is_firing = |event: &Event| {
-        let state = (facts.state)(&event.topic, &event.body.id);
+        let state = (facts.state)(&event.topic, event.body.key());
         state.is_some_and(|state| state.body.level != Level::Ok)
     };
     let listed = |line: Line| GroupedAlert {
@@ -114,7 +115,7 @@ pub(super) fn compose(
         text_from: line.text_from(facts.now),
         has_left: line.event.body.level == Level::Ok && is_firing(&line.event),
         event: Arc::new(Event {
-            previous: group.reported_level(&line.event.body.id),
+            previous: group.reported_level(line.event.body.key()),
             ..Event::clone(&line.event)
         }),
     };
@@ -161,7 +162,7 @@ fn occasion(policy: &Policy, group: &Group, lines: &[Line]) -> Occasion {
     if lines.iter().all(|line| line.news.is_none()) {
         return Occasion::Reminder;
     }
-    let has_new_alert = firing.any(|line| group.reported_level(&line.event.body.id) == Level::Ok);
+    let has_new_alert = firing.any(|line| group.reported_level(line.event.body.key()) == Level::Ok);
     match policy.after {
         Some(after) if has_new_alert => Occasion::Escalation(after),
         _ => Occasion::Change,
@@ -177,12 +178,12 @@ fn lines(facts: &Facts<'_>, policy: &Policy, group: &Group) -> Vec<Line> {
     let mut lines = Vec::new();
     for alert in firing {
         let body = &alert.event.body;
-        let reported = group.reported_level(&body.id);
+        let reported = group.reported_level(body.key());
         let level = alert.level(reported);
         let is_held = body.level > reported && alert.hold(&situation, reported).is_some();
         if !is_held && let Some(peak) = group.peak(alert) {
             lines.push(Line::missed(peak, peak));
-        } else if is_held || group.is_ahead(facts.now, &body.id, Some(body.position)) {
+        } else if is_held || group.is_ahead(facts.now, body.key(), Some(body.position)) {
             lines.extend(as_reported(group, &alert.current(facts, body.level)));
         } else if level > reported.max(alert.true_level) {
             // The current text would not say what the message is about.
@@ -214,11 +215,11 @@ fn lines(facts: &Facts<'_>, policy: &Policy, group: &Group) -> Vec<Line> {
     for alert in missed {
         let news = Some(Arc::clone(&alert.cause));
         let body = &alert.event.body;
-        if body.level > level.max(group.reported_level(&body.id)) {
+        if body.level > level.max(group.reported_level(body.key())) {
             lines.push(Line::missed(&alert.event, &alert.cause));
         } else {
-            let state = (facts.state)(&group.handler.topic, &body.id);
-            let was_missed = group.reported_level(&body.id) == Level::Ok;
+            let state = (facts.state)(&group.handler.topic, body.key());
+            let was_missed = group.reported_level(body.key()) == Level::Ok;
             lines.push(Line { news, ..end(state.as_ref().unwrap_or(&alert.event), was_missed) });
         }
     }
@@ -227,7 +228,7 @@ fn lines(facts: &Facts<'_>, policy: &Policy, group: &Group) -> Vec<Line> {
 
 /// The alert as the receiver has it, if that is firing.
 fn as_reported(group: &Group, event: &Arc<Event>) -> Option<Line> {
-    let reported = group.reported(&event.body.id).filter(|alert| alert.level != Level::Ok)?;
+    let reported = group.reported(event.body.key()).filter(|alert| alert.level != Level::Ok)?;
     let body =
         Body { level: reported.level, position: reported.position, ..Body::clone(&event.body) };
     let event = Arc::new(Event { body: Arc::new(body), ..Event::clone(event) });
@@ -270,9 +271,9 @@ fn moved(group: &Group, state: &Arc<Event>) -> Line {
 
 /// Stands in for the state of an alert that its topic no longer has.
 fn unknown(now: Time, group: &Group, alert: &ReportedAlert) -> Arc<Event> {
-    let mut body = Body::from_rows(&alert.id, "", now, Vec::new());
+    let mut body = Body::from_rows("", "", now, Vec::new()).with_key(alert.id.clone());
     body.level = Level::Ok;
-    body.message = format!("{} is no longer in its topic", alert.id).into();
+    body.message = format!("{} is no longer in its topic", body.id).into();
     body.position = alert.position;
     body.data.tags = group.key.clone().unwrap_or_default();
     Arc::new(Event::new(group.handler.topic.clone(), Arc::new(body)))
@@ -282,7 +283,8 @@ fn report(now: Time, group: &Group, lines: &[Line], keeps_tags: bool) -> Report 
     let previous = group.report.as_ref();
     let at = previous.map_or(now, |report| report.at.plus(Duration(1)).max(now));
     let listed = lines.iter().map(|line| {
-        let Body { id, level, position, data, .. } = &*line.event.body;
+        let Body { level, position, data, .. } = &*line.event.body;
+        let id = line.event.body.key();
         let tags = keeps_tags.then(|| data.tags.clone());
         ReportedAlert { id: id.clone(), level: *level, position: *position, at, tags }
     });

@@ -36,7 +36,7 @@ impl Group {
         let situation = &Situation::new(facts, policy);
         self.note_due_alerts(situation, outputs);
         let is_better = |candidate: &Candidate| {
-            candidate.event.body.level < self.reported_level(&candidate.event.body.id)
+            candidate.event.body.level < self.reported_level(candidate.event.body.key())
         };
         let has_improved = self.gone().next().is_some() || self.candidates.values().any(is_better);
         self.improved_at = if has_improved { self.improved_at.or(Some(facts.now)) } else { None };
@@ -142,9 +142,9 @@ impl Group {
         let Situation { facts, policy, .. } = situation;
         let peak = self.peak(alert);
         let body = &peak.unwrap_or(&alert.event).body;
-        let reported = self.reported_level(&body.id);
+        let reported = self.reported_level(body.key());
         let level = peak.map_or(alert.level(reported), |peak| peak.body.level);
-        if level != reported && self.is_ahead(facts.now, &body.id, Some(body.position)) {
+        if level != reported && self.is_ahead(facts.now, body.key(), Some(body.position)) {
             return Next::Look(self.heard_at.plus(MAX_LAG));
         }
         if level < reported || (alert.has_ended && level == reported) {

@@ -95,7 +95,7 @@ fn alert(c: &Context<'_>) -> Result<Value, String> {
     let attributes = attributes.map(|(name, value)| (name.replace(['.', '$'], "_"), value));
     Ok(without_empty(json!({
         "resource": or("resource", name)?,
-        "event": or("event", id)?,
+        "event": or("event", &c.body().incident_key())?,
         "environment": c.rendered("environment")?,
         "severity": c.by_level(["ok", "informational", "warning", "critical"]),
         "group": or("group", &data.group)?,

@@ -69,7 +69,7 @@ fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
         "app_key": c.text("app-key"),
         "status": status,
         "timestamp": c.seconds(),
-        "check": &*c.body().id,
+        "check": c.body().incident_key(),
         // docs.bigpanda.io/reference/alert-object-2
         "description": fit(&c.body().message, 2048),
         "task": format!("{}:{}", data.task, data.name),

@@ -52,7 +52,7 @@ fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
         "apiKey": c.section.text("api-key"),
         "message": message,
         "entity": id,
-        "alias": id,
+        "alias": c.body().incident_key(),
         "note": note,
         "monitoring_tool": "kapacitor",
         "details": {"Level": level, "Monitoring Tool": "Kapacitor"},

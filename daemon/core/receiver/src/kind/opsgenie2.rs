@@ -112,7 +112,7 @@ fn action_url(c: &Context<'_>, action: &str) -> String {
 }
 
 fn alias(c: &Context<'_>) -> String {
-    fit_key(&URL_SAFE.encode(&*c.body().id), 512).into_owned()
+    fit_key(&URL_SAFE.encode(&*c.body().incident_key()), 512).into_owned()
 }
 
 fn alert(c: &Context<'_>, alias: &str, id: &str, message: &str) -> Value {

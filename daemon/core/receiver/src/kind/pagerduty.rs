@@ -55,7 +55,7 @@ fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
     let body = json!({
         "service_key": c.text("service-key"),
         "event_type": event,
-        "incident_key": fit_key(&c.body().id, MAX_KEY),
+        "incident_key": fit_key(&c.body().incident_key(), MAX_KEY),
         "description": fit(&c.nonempty_message(), 1024),
         "details": fit(&details, most),
         "client": "kapacitor",
@@ -68,7 +68,7 @@ fn acknowledge(c: &Context<'_>) -> Result<HandlerRequest, String> {
     let body = json!({
         "service_key": c.text("service-key"),
         "event_type": "acknowledge",
-        "incident_key": fit_key(&c.body().id, MAX_KEY),
+        "incident_key": fit_key(&c.body().incident_key(), MAX_KEY),
         "description": &*c.body().message,
     });
     Ok(post(c, body))

@@ -87,7 +87,7 @@ fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
     let body = json!({
         "routing_key": c.text("routing-key"),
         "event_action": action,
-        "dedup_key": fit_key(&c.body().id, MAX_KEY),
+        "dedup_key": fit_key(&c.body().incident_key(), MAX_KEY),
         "payload": without_empty(json!({
             "summary": fit(&summary, 1024),
             "source": fit(host.map_or("unknown", |host| &**host), 255),
@@ -124,7 +124,7 @@ fn acknowledge(c: &Context<'_>) -> Result<HandlerRequest, String> {
     let body = json!({
         "routing_key": c.text("routing-key"),
         "event_action": "acknowledge",
-        "dedup_key": fit_key(&c.body().id, MAX_KEY),
+        "dedup_key": fit_key(&c.body().incident_key(), MAX_KEY),
     });
     Ok(post(c, &body))
 }

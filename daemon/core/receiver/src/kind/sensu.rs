@@ -45,7 +45,7 @@ const SOURCE: &str = "_.-:/";
 
 fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
     let own = without_empty(json!({
-        "name": check_name(&c.body().id),
+        "name": check_name(&c.body().incident_key()),
         "source": replace_invalid(&c.rendered("source")?, SOURCE),
         "output": c.nonempty_message(),
         "status": c.by_level([0, 0, 1, 2]),

@@ -77,7 +77,7 @@ fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
         record[name] = fit(&c.rendered(option)?, TEXT).into();
     }
     let key = c.rendered("messageKey")?;
-    let key = if key.is_empty() { &*c.body().id } else { &key };
+    let key = &*if key.is_empty() { c.body().incident_key() } else { key.into() };
     record["message_key"] = fit_key(key, 1024).into();
     let info = c.values("additional_info")?.into_iter().filter(|(_, value)| !is_empty(value));
     let info: BTreeMap<String, Value> = info.map(|(name, value)| (name, text_of(value))).collect();

@@ -43,7 +43,7 @@ fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
     let data = if c.section.flag("json-data") { c.result() } else { c.result_text().into() };
     let body = without_empty(json!({
         "message_type": level,
-        "entity_id": &*c.body().id,
+        "entity_id": c.body().incident_key(),
         // help.victorops.com/knowledge-base/incident-fields-glossary
         "state_message": fit(&c.body().message, 20_480),
         "timestamp": c.seconds(),

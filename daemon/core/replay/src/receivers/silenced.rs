@@ -33,7 +33,7 @@ impl HeldEvents {
         event: &Arc<Event>,
         sent: &mut Vec<Notification>,
     ) {
-        let key = (handler.name(), event.body.id.clone());
+        let key = (handler.name(), event.body.key().clone());
         let new = || Queue { handler, events: Vec::new(), until: None };
         let mut queue = self.0.remove(&key).unwrap_or_else(new);
         queue.events.push((Arc::clone(event), now));

@@ -192,7 +192,8 @@ pub(super) async fn deliveries(
     let names: Vec<_> = if is_current { recorded.keys().cloned().collect() } else { Vec::new() };
     let change = change.clone();
     let look = move |member: &Member| {
-        let waits = |name| member.wait_reason(&name, &change.id).map(|reason| (name, reason));
+        let key = change.key_in_topic();
+        let waits = |name| member.wait_reason(&name, &key).map(|reason| (name, reason));
         let waits: BTreeMap<_, _> = names.into_iter().filter_map(waits).collect();
         (waits, mismatches(member, &change))
     };

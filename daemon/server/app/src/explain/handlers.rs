@@ -294,7 +294,10 @@ fn routes(
             }
         }
         let silenced = || silences.active_until(&event, body.time).map(WaitReason::Silenced);
-        let waits = member.wait_reason(&name, &body.id).or_else(silenced);
+        let mut alerts = member.topics().alerts_with_id(&name.topic, &body.id).into_iter();
+        let own = alerts.find(|alert| alert.origin.source == body.source);
+        let waits = own.and_then(|own| member.wait_reason(&name, &own.key_in_topic()));
+        let waits = waits.or_else(silenced);
         let mismatch = handler.mismatch(&event);
         routes.push(Route { handler, is_matched, mismatch, waits });
     }

@@ -270,6 +270,7 @@ mod tests {
         CurrentAlert {
             topic: "t".into(),
             id: tags.into(),
+            rule: Str::default(),
             level: Level::Critical,
             message: "Disk is full".into(),
             since: Time(1),

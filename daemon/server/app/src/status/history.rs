@@ -8,7 +8,7 @@ use dataplane::cluster::ask::{HISTORY, ask_others};
 use dataplane::cluster::member_handle::Gone;
 use member::Member;
 use model::Str;
-use notify::{AlertRecord, DeliveryState, History, HistoryQuery};
+use notify::{DeliveryState, History, HistoryQuery};
 use rpc::Question;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -64,13 +64,15 @@ pub(super) async fn addresses(app: &App) -> Result<BTreeMap<Str, Str>, Gone> {
 /// Updates the reasons of waiting messages. A record has the first reason, but someone may have
 /// acknowledged or silenced the alert since.
 fn with_current_reasons(member: &Member, mut history: History) -> History {
-    for AlertRecord { id, deliveries, .. } in &mut history.history {
+    for record in &mut history.history {
+        let key = record.key_in_topic();
+        let deliveries = &mut record.deliveries;
         for delivery in
             deliveries.iter_mut().filter(|delivery| delivery.state == DeliveryState::Waiting)
         {
             let name =
                 HandlerName { topic: delivery.topic.clone(), handler: delivery.handler.clone() };
-            if let Some(reason) = member.wait_reason(&name, id) {
+            if let Some(reason) = member.wait_reason(&name, &key) {
                 delivery.reason = reason.to_string();
             }
         }

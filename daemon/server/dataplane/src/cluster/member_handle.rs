@@ -256,11 +256,12 @@ impl MemberHandle {
         topics: &TopicReader,
         topic: &str,
         id: &str,
+        rule: Option<&alert::DefaultId>,
     ) -> Option<EventState> {
         if self.in_transit.may_change(topic, id) {
             self.look_blocking(|_| ()).ok()?;
         }
-        topics.stored(topic, id)
+        topics.state_of_rule(topic, id, rule)
     }
 
     /// Asks the member to rewrite the live records among these. Yields true once that is durable.
@@ -518,7 +519,7 @@ mod tests {
         let reader = topics.reader();
         topics.write().collect(sample::event("t", "old", Level::Warning, 1));
         member.raise(vec![sample::event("t", "new", Level::Critical, 2)], Arc::default());
-        let level = |id| member.topic_state(&reader, "t", id).map(|state| state.level);
+        let level = |id| member.topic_state(&reader, "t", id, None).map(|state| state.level);
         // No thread reads the mailbox, so a wait would never end.
         assert_eq!([level("old"), level("unknown")], [Some(Level::Warning), None]);
         thread::scope(|scope| {

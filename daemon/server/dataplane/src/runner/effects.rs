@@ -187,14 +187,26 @@ async fn post(services: &Services, request: HttpPost) -> Result<Answer, String> 
 }
 
 impl World for TaskBackend {
-    fn topic_state(&self, topic: &str, id: &str) -> Option<EventState> {
-        self.member.topic_state(&self.topics, topic, id)
+    fn topic_state(
+        &self,
+        topic: &str,
+        id: &str,
+        rule: Option<&alert::DefaultId>,
+    ) -> Option<EventState> {
+        self.member.topic_state(&self.topics, topic, id, rule)
     }
 
-    fn last_position(&self, topic: &str, id: &str) -> Option<alert::Position> {
+    fn last_position(
+        &self,
+        topic: &str,
+        id: &str,
+        rule: Option<&alert::DefaultId>,
+    ) -> Option<alert::Position> {
         let topic = topic.to_owned();
         let id = id.to_owned();
-        let last = self.member.look_blocking(move |member| member.last_position(&topic, &id));
+        let rule = rule.cloned();
+        let look = move |member: &Member| member.last_position(&topic, &id, rule.as_ref());
+        let last = self.member.look_blocking(look);
         // An event from the future must not hold back those with a correct time.
         last.ok().flatten().filter(|position| position.time <= clock::now())
     }

@@ -89,6 +89,7 @@ impl Runner {
         });
 
         let inline = inline_handlers(&task, definition);
+        let default_ids = task.default_ids();
         let inherited =
             block_in_place(|| self.inherit(definition, &compiled, interrupted, replaced));
         let has_inherited = inherited.is_some();
@@ -112,7 +113,13 @@ impl Runner {
             running.agents = block_in_place(|| self.start_agents(&handle));
         }
 
-        self.member.tell(Input::TaskStarted(TaskStarted { id, inline, version, progress }));
+        self.member.tell(Input::TaskStarted(TaskStarted {
+            id,
+            inline,
+            version,
+            progress,
+            default_ids,
+        }));
         // Once the task has asked another member for its state, that member must find it here.
         let mut handles = self.handles.lock();
         worker.give(Job::Start(Box::new(running)));

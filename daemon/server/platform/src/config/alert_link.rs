@@ -84,6 +84,7 @@ mod tests {
         let alert = CurrentAlert {
             topic: "cpu".into(),
             id: "javascript:alert(1)".into(),
+            rule: "".into(),
             level: Level::Critical,
             message: "".into(),
             since: Time(7_200_000_000_000),

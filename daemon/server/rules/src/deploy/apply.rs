@@ -74,7 +74,6 @@ pub async fn apply(
     block_in_place(|| {
         let unchanged = folder.unchanged_tasks();
         applied.notes.extend(unmatched_handlers::notes(&folder, &unchanged));
-        applied.notes.extend(notes::shared_ids(tasks, &changed, &unchanged));
         applied.comparison = request.compare.then(|| folder.comparison());
     });
 

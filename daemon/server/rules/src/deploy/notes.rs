@@ -4,11 +4,9 @@ pub(crate) mod firing_alerts;
 pub(crate) mod lacking_past_points;
 
 use std::slice;
-use std::sync::Arc;
 
 use dataplane::definition::{TaskDefinition, TaskStatus};
 use dataplane::influxdb::inventory::Inventory;
-use engine::{DefaultIds, Plan};
 use model::Dbrp;
 
 use crate::inspect;
@@ -40,7 +38,6 @@ pub async fn for_task(tasks: &Tasks, id: &str, asks_influxdb: bool) -> Vec<Strin
             ));
         }
     }
-    notes.extend(note_shared_id(tasks, &task));
     notes.extend(likely_mistakes(tasks, &task));
     notes.extend(lacking_past_points::notes(tasks, &[id]).await.into_iter().map(|(_, note)| note));
     notes
@@ -94,52 +91,10 @@ fn has_keys_for(tasks: &Tasks, task: &TaskDefinition, all: &Inventory) -> bool {
     })
 }
 
-/// See [`Plan::likely_mistakes`].
+/// See [`engine::Plan::likely_mistakes`].
 fn likely_mistakes(tasks: &Tasks, task: &TaskDefinition) -> Vec<String> {
     match (tasks.check_script(task), tick::parse(&task.script)) {
         (Ok(checked), Ok(program)) => checked.plan.likely_mistakes(&program),
         _ => Vec::new(),
     }
-}
-
-/// Warns if a running task can give its alerts the same ids, and sends them to the same place.
-fn note_shared_id(tasks: &Tasks, task: &TaskDefinition) -> Option<String> {
-    let own = tasks.runner.plan(task).ok().filter(Plan::has_default_id)?;
-    let with_other = |id: &str, other: &Plan| {
-        if id == task.id {
-            return None;
-        }
-        let mut ids = DefaultIds::default();
-        ids.add(id, other);
-        ids.add(&task.id, &own)
-    };
-    let found = tasks.runner.find_in_plans(with_other).map(|(_, note)| note);
-    found.or_else(|| DefaultIds::default().add(&task.id, &own))
-}
-
-/// Like [`note_shared_id`], for the `changed` tasks of a folder, which need not be stored yet.
-/// `others` lists the tasks that stay as they are.
-pub(crate) fn shared_ids(
-    tasks: &Tasks,
-    changed: &[TaskDefinition],
-    others: &[Arc<TaskDefinition>],
-) -> Vec<String> {
-    let planned = |task: &TaskDefinition| match task.status {
-        TaskStatus::Enabled => {
-            let plan = tasks.runner.plan(task).ok().filter(Plan::has_default_id)?;
-            Some((task.id.clone(), plan))
-        }
-        TaskStatus::Disabled => None,
-    };
-    let changed: Vec<_> = changed.iter().filter_map(planned).collect();
-    if changed.is_empty() {
-        return Vec::new();
-    }
-
-    let mut ids = DefaultIds::default();
-    for (id, plan) in others.iter().filter_map(|task| planned(task)) {
-        ids.add(&id, &plan);
-    }
-    let note = |(id, plan): &(String, Plan)| Some(format!("task {id}: {}", ids.add(id, plan)?));
-    changed.iter().filter_map(note).collect()
 }

@@ -29,8 +29,13 @@ pub(super) struct ReplayExecutor<'a> {
 }
 
 impl World for ReplayExecutor<'_> {
-    fn topic_state(&self, topic: &str, id: &str) -> Option<EventState> {
-        self.task_backend.topic_state(topic, id)
+    fn topic_state(
+        &self,
+        topic: &str,
+        id: &str,
+        rule: Option<&alert::DefaultId>,
+    ) -> Option<EventState> {
+        self.task_backend.topic_state(topic, id, rule)
     }
 
     fn clock(&self) -> Duration {

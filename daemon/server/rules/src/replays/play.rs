@@ -117,8 +117,9 @@ impl Replays {
         // A separate version keeps de-duplication from dropping events that were sent before.
         let inline = player.task().handlers().into_iter().collect();
         let version = xxh3_64(job.id.as_bytes());
+        let progress = rpc::TaskProgress::READY;
         let started =
-            TaskStarted { id: name.clone(), inline, version, progress: rpc::TaskProgress::READY };
+            TaskStarted { id: name.clone(), inline, version, progress, default_ids: Vec::new() };
         self.task_backend.tell(Input::TaskStarted(started));
         let sender = job.sender.clone();
         let wake: Wake = Arc::new(move || drop(sender.send(Command::Wake)));

@@ -39,7 +39,10 @@ impl Tasks {
                 return;
             }
             self.runner.member.tell(Input::EndAlerts(Ending {
-                alerts: alerts.into_iter().map(|alert| (alert.topic, alert.id)).collect(),
+                alerts: alerts
+                    .into_iter()
+                    .map(|alert| (alert.topic, alert.id, Some(alert.origin.source)))
+                    .collect(),
                 inline: old.map_or_default(|task| self.inline_handlers(&task)),
                 reason: Ending::task_change(id, "was deleted"),
             }));

@@ -84,24 +84,33 @@ async fn end_event(
     caller: Extension<Caller>,
     Path((topic, id)): Path<(Str, Str)>,
 ) -> ApiResult {
-    end_one(&app, &caller, topic, id).await?;
+    end_one(&app, &caller, topic, id, None).await?;
     Ok(no_content())
 }
 
-/// Succeeds if the alert is already OK.
-pub(crate) async fn end_one(app: &App, caller: &Caller, topic: Str, id: Str) -> ApiResult<()> {
+/// Succeeds if the alert is already OK. Without a `rule`, it ends the alerts of all rules that have
+/// the ID.
+pub(crate) async fn end_one(
+    app: &App,
+    caller: &Caller,
+    topic: Str,
+    id: Str,
+    rule: Option<&str>,
+) -> ApiResult<()> {
     let unknown = ApiError::missing(format!("unknown event {id:?} in topic {topic:?}"));
-    let level = {
+    let known = {
         let topic = topic.clone();
         let id = id.clone();
-        app.member.look(move |member| member.topics().level_of(&topic, &id)).await?
+        app.member.look(move |member| member.topics().alerts_with_id(&topic, &id)).await?
     };
-    if level.is_none() {
+    if known.is_empty() {
         return Err(unknown);
     }
     end_alerts::end_matching(
         &app.tasks,
-        |alert| alert.topic == topic && alert.id == id,
+        |alert| {
+            alert.topic == topic && alert.id == id && rule.is_none_or(|rule| *alert.rule == *rule)
+        },
         &caller.author(),
     )
     .await?;

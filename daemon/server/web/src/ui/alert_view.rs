@@ -1,6 +1,7 @@
 //! `/ui/alert?topic=…&id=…&at=…`: one incident, with its notifications, values and timeline.
 //! `at` is any time within the incident. Without it, the page shows the latest one. `range=day` or
-//! `range=week` changes the range of the plot.
+//! `range=week` changes the range of the plot. `rule` tells apart the alerts of rules that have the
+//! same default ID.
 
 mod story;
 mod timeline;
@@ -41,7 +42,8 @@ const MAX_ITEMS: usize = 20;
 pub(super) async fn show(app: AppState, caller: Extension<Caller>, params: Params) -> PageResult {
     let at = time_parameter(params.get("at"), clock::now())?.unwrap_or(Time(i64::MAX));
     let range = parse_range(params.get("range"))?;
-    let story = Story::read(&app, params.get("topic"), params.get("id"), at).await?;
+    let story =
+        Story::read(&app, params.get("topic"), params.get("id"), params.get("rule"), at).await?;
     let task = app.tasks.task(&story.alert.origin.task).map(|(task, _)| task);
     let task = task.as_ref();
     let (inspection, plot) =
@@ -62,7 +64,7 @@ pub(super) async fn show(app: AppState, caller: Extension<Caller>, params: Param
     // The button asks an anonymous reader to log in.
     let may_explain = shows_script || matches!(caller.identity, Identity::Anonymous);
     let range_address = |range: &str| {
-        let incident = ["topic", "id", "at"].map(|name| (name, params.get(name)));
+        let incident = ["topic", "id", "rule", "at"].map(|name| (name, params.get(name)));
         address("alert", incident.into_iter().chain([("range", range)]))
     };
     let token = form::token_field(&app, &caller).await?;
@@ -96,7 +98,8 @@ pub(super) async fn end(
     body: form::Submission,
 ) -> PageResult<Redirect> {
     let fields = form::read(&app, &caller, &body).await?;
-    alerts::end_one(&app, &caller, fields.get("topic").into(), fields.get("id").into()).await?;
+    let [topic, id, rule] = ["topic", "id", "rule"].map(|name| fields.get(name));
+    alerts::end_one(&app, &caller, topic.into(), id.into(), Some(rule)).await?;
     Ok(Redirect::to("alerts"))
 }
 
@@ -113,7 +116,10 @@ pub(super) async fn acknowledge(
     } else {
         acknowledgements::remove(&app, ids).await?;
     }
-    Ok(Redirect::to(&address("alert", ["topic", "id"].map(|name| (name, fields.get(name))))))
+    Ok(Redirect::to(&address(
+        "alert",
+        ["topic", "id", "rule"].map(|name| (name, fields.get(name))),
+    )))
 }
 
 /// A task knows only about the alerts that are firing or inhibited.
@@ -245,6 +251,7 @@ fn acknowledge_form(alert: &CurrentAlert, is_acknowledged: bool, token: &Html) -
             (token)
             input type="hidden" name="topic" value=(alert.topic);
             input type="hidden" name="id" value=(alert.id);
+            input type="hidden" name="rule" value=(alert.rule);
             @if is_acknowledged {
                 input type="hidden" name="undo" value="true";
                 button .button { "Unacknowledge" }
@@ -265,6 +272,7 @@ fn end_form(alert: &CurrentAlert, token: &Html) -> Html {
             (token)
             input type="hidden" name="topic" value=(alert.topic);
             input type="hidden" name="id" value=(alert.id);
+            input type="hidden" name="rule" value=(alert.rule);
             p { button .button { "End alert" } }
         }
     }

@@ -147,6 +147,7 @@ pub(super) mod tests {
         CurrentAlert {
             topic: "t".into(),
             id: tags.into(),
+            rule: "".into(),
             level: Level::Critical,
             message: "Disk is full".into(),
             since: Time(1),

@@ -263,7 +263,8 @@ pub(super) fn message_address(topic: &str, group: &str, at: Time) -> String {
 
 pub(super) fn incident_address(topic: &str, incident: &Incident) -> String {
     let at = incident.first().time.to_string();
-    address("alert", [("topic", topic), ("id", &incident.first().id), ("at", &at)])
+    let first = incident.first();
+    address("alert", [("topic", topic), ("id", &first.id), ("rule", &first.rule), ("at", &at)])
 }
 
 /// Parses a time, or a duration before `now`. Returns `None` for an empty text.
@@ -280,7 +281,9 @@ pub(super) fn time_parameter(text: &str, now: Time) -> ApiResult<Option<Time>> {
 fn has_firing(member: &Member, group: &str) -> bool {
     let (topic, ids) = member.group_alerts(group).unwrap_or_default();
     let topics = member.topics();
-    ids.iter().filter_map(|id| topics.alert(&topic, id)).any(|alert| alert.level != Level::Ok)
+    ids.iter()
+        .flat_map(|id| topics.alerts_with_id(&topic, id))
+        .any(|alert| alert.level != Level::Ok)
 }
 
 /// Finds out which incidents are still firing, and puts the newest first.
@@ -302,7 +305,8 @@ async fn with_states(app: &App, incidents: Vec<Incident>) -> ApiResult<Vec<Liste
     let look = move |member: &Member| {
         let topics = member.topics();
         for listed in all.iter_mut().filter(|listed| listed.incident.end().is_none()) {
-            let Some(alert) = topics.alert(&listed.topic, &listed.incident.first().id) else {
+            let Some(alert) = topics.alert(&listed.topic, &listed.incident.first().key_in_topic())
+            else {
                 continue;
             };
             let acknowledgement = member.acknowledgements().get(&alert.id);
@@ -329,7 +333,8 @@ impl Listed {
     fn lacks_outcome(&self, member: &Member) -> bool {
         self.incident.open_deliveries().any(|open| {
             let name = HandlerName { topic: open.topic.clone(), handler: open.handler.clone() };
-            !self.is_firing || member.wait_reason(&name, &self.incident.first().id).is_none()
+            !self.is_firing
+                || member.wait_reason(&name, &self.incident.first().key_in_topic()).is_none()
         })
     }
 

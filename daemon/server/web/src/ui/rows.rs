@@ -114,7 +114,8 @@ fn alert_line(
 ) -> Html {
     let ListedAlert { alert, hold, silenced_until, is_disabled, acknowledged_by, comment } =
         *listed;
-    let own = address("alert", [("topic", &*alert.topic), ("id", &*alert.id)]);
+    let own =
+        address("alert", [("topic", &*alert.topic), ("id", &*alert.id), ("rule", &*alert.rule)]);
     let link = if hold.is_some() { task_address(&alert.origin.task) } else { own };
     let tags = data_tags(alert).map(|(name, value)| (&**name, &**value));
     let tags: Vec<_> = tags.filter(|tag| !group_tags.contains(tag)).collect();

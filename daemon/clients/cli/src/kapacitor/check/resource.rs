@@ -69,12 +69,6 @@ impl Checker {
         let vars = compile::read_vars(&vars, &declared).map_err(invalid)?;
         script::check_task(&script, &vars, &dbrps).map_err(in_script)?;
         self.note_defects(&task.location(), &script, &vars, &dbrps);
-
-        if task.spec()["enabled"] != false {
-            // Each namespace has its own topics.
-            let scope = task.path().with_file_name(format!("namespace {}", task.namespace()));
-            self.note_shared_id(&task.location(), &scope, task.name(), &script, &vars);
-        }
         Ok(())
     }
 }

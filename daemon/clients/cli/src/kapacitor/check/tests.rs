@@ -154,19 +154,6 @@ fn errors_in_task_files_point_at_their_key() {
 }
 
 #[test]
-fn tasks_of_one_folder_that_can_end_each_others_alerts_get_a_warning() {
-    let rule = "dbrp \"d\".\"r\"\nstream|from('system').groupBy('host')|alert().crit(lambda: TRUE).topic('t')";
-    check(
-        &[("a/tasks/load.tick", rule), ("a/tasks/reboot.tick", rule), ("b/tasks/load.tick", rule)],
-        expect![[r#"
-            Note: a/tasks/reboot.tick: this task and task load send to topic t and can have the same default ID, so a recovery from one may resolve the other's incident: add .id('{{ .TaskName }}/{{ .Group }}') to the alert
-            Checked 3 definitions: no errors
-            exit 0
-        "#]],
-    );
-}
-
-#[test]
 fn a_rule_that_cannot_fire_gets_a_warning_once_its_vars_have_values() {
     let template = "dbrp \"d\".\"r\"\nvar ago duration\n\
         var old = batch|query('SELECT v FROM d.r.m').every(1m).offset(ago)\n\

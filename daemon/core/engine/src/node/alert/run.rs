@@ -194,6 +194,11 @@ impl AlertNode {
     pub(crate) fn handlers(&self) -> Option<(Str, Vec<HandlerSpec>)> {
         Some((self.evaluator.anonymous()?.clone(), self.evaluator.handlers.to_vec()))
     }
+
+    /// See [`crate::Task::default_ids`].
+    pub(crate) fn default_id(&self) -> Option<Arc<alert::DefaultId>> {
+        self.evaluator.topics().next().and(self.evaluator.default_id.clone())
+    }
 }
 
 /// True if a timer of `.for()` is running.

@@ -87,8 +87,9 @@ impl MemberFacts {
         }
 
         let mut unrouted = BTreeMap::new();
-        for (topic, id) in member.unrouted_alerts() {
-            let (_, count) = unrouted.entry(topic.clone()).or_insert_with(|| (id.clone(), 0));
+        for (topic, key) in member.unrouted_alerts() {
+            let (id, _) = alert::split_key(key);
+            let (_, count) = unrouted.entry(topic.clone()).or_insert_with(|| (id.into(), 0));
             *count += 1;
         }
 

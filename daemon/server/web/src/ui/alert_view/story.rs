@@ -56,25 +56,36 @@ pub(super) struct Present {
 }
 
 impl Story {
-    /// Reads the last incident that has begun by `at`.
-    pub(super) async fn read(app: &App, topic: &str, id: &str, at: Time) -> PageResult<Self> {
+    /// Reads the last incident that has begun by `at`. If none has `rule` in its key, any will do.
+    pub(super) async fn read(
+        app: &App,
+        topic: &str,
+        id: &str,
+        rule: &str,
+        at: Time,
+    ) -> PageResult<Self> {
         let (own_topic, own_id) = (topic.to_owned(), Str::from(id));
-        let mut present =
-            app.member.look(move |member| Present::read(member, &own_topic, &own_id)).await?;
+        let look = move |member: &Member| member.topics().alerts_with_id(&own_topic, &own_id);
+        let current = app.member.look(look).await?;
         let scope = IncidentScope::Alert(id.into());
         let query = IncidentQuery { scope, since: Time(i64::MIN), around: at, limit: MAX_RECORDS };
         let (history, complete_since) = incidents::read(app, query).await?;
 
         // The history may be disabled, and has no recoveries of an alert with `noRecoveries`.
         let mut records = history.history;
-        records.extend(present.alert.iter().map(AlertRecord::from_current));
+        records.extend(current.iter().map(AlertRecord::from_current));
         let mut others = Incident::split(records);
         others.retain(|incident| incident.is_in(topic));
         let unknown = "incident not found: it may have expired from the alert history";
-        let index = others.iter().rposition(|incident| incident.start <= at);
+        let has_begun = |incident: &Incident| incident.start <= at;
+        let is_own = |incident: &Incident| has_begun(incident) && *incident.first().rule == *rule;
+        let index = others.iter().rposition(is_own).or_else(|| others.iter().rposition(has_begun));
         let incident = others.remove(index.ok_or_else(|| ApiError::missing(unknown))?);
         others.retain(|other| other.first().task == incident.first().task);
 
+        let (own_topic, key) = (topic.to_owned(), incident.first().key_in_topic());
+        let mut present =
+            app.member.look(move |member| Present::read(member, &own_topic, &key)).await?;
         let firing = present.alert.clone().filter(|alert| incident.is_firing_as(alert));
         let is_firing = firing.is_some();
         let is_inhibited =
@@ -181,19 +192,19 @@ impl Story {
 }
 
 impl Present {
-    fn read(member: &Member, topic: &str, id: &Str) -> Self {
+    fn read(member: &Member, topic: &str, key: &Str) -> Self {
         let names = member.handlers_of(topic).map(|handler| handler.name());
         let waiting =
-            names.filter_map(|name| Some((name.handler.clone(), member.wait_reason(&name, id)?)));
+            names.filter_map(|name| Some((name.handler.clone(), member.wait_reason(&name, key)?)));
         let waiting = waiting.collect();
         let topics = member.topics();
         Self {
-            alert: topics.alert(topic, id),
+            alert: topics.alert(topic, key),
             details: topics
-                .stored(topic, id)
+                .stored(topic, key)
                 .map_or_default(|state| cut(&state.details, PARAGRAPH)),
             silences: member.silences().cloned().collect(),
-            acknowledgement: member.acknowledgements().get(id).cloned(),
+            acknowledgement: member.acknowledgements().get(alert::split_key(key).0).cloned(),
             waiting,
         }
     }

@@ -152,7 +152,7 @@ impl AlertNode {
         out: &mut Out<'_>,
     ) {
         let group = &difference.group;
-        let origin = out.topic_state(topic, id).map(|state| state.origin);
+        let origin = self.evaluator.topic_state(topic, id, out).map(|state| state.origin);
         let origin = origin.filter(|origin| origin.source == self.evaluator.source);
         let (name, tags) = match (&origin, &self.states.name) {
             (Some(origin), _) => (&origin.name, &origin.tags),
@@ -196,7 +196,7 @@ impl AlertNode {
             state.kept.clone_from(&own.kept);
         } else {
             let id = evaluator.id(subject.point);
-            let sent = evaluator.topics().find_map(|topic| out.topic_state(topic, &id));
+            let sent = evaluator.topics().find_map(|topic| evaluator.topic_state(topic, &id, out));
             state.gained = sent.map_or_default(|sent| sent.origin.gained_tags);
         }
         let is_outranked = level < self.highest_beside(subject.point.group);

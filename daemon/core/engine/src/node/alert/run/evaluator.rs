@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use alert::{HandlerSpec, Level, Position, Positions, ServerInfo, Source};
+use alert::{DefaultId, EventState, HandlerSpec, Level, Position, Positions, ServerInfo, Source};
 use model::{Batch, Str, Tags, Time};
 
 use super::former_ids::FormerIds;
@@ -43,6 +43,8 @@ pub(in crate::node::alert) struct Evaluator {
     pub(super) task: Str,
     server: Arc<ServerInfo>,
     pub(super) source: Source,
+    /// `None` if the node has its own ID, or is a `deadman`.
+    pub(super) default_id: Option<Arc<DefaultId>>,
     pub(super) handlers: Box<[HandlerSpec]>,
     pub(super) inhibitors: Inhibitors,
     /// See [`former_ids`](super::former_ids).
@@ -96,6 +98,7 @@ impl Evaluator {
             server: Arc::clone(&settings.server),
             alert,
             source,
+            default_id: start.plan.default_id(&settings.task_id, start.name).map(Arc::new),
             handlers: handlers.into(),
             inhibitors: settings.inhibitors.clone(),
             former_ids: FormerIds::default(),
@@ -203,6 +206,16 @@ impl Evaluator {
     /// The anonymous topic, if there are inline handlers.
     pub(super) fn anonymous(&self) -> Option<&Str> {
         (!self.handlers.is_empty()).then(|| self.source.name())
+    }
+
+    /// Reads the state that this node has in a topic.
+    pub(super) fn topic_state(&self, topic: &str, id: &str, out: &Out<'_>) -> Option<EventState> {
+        out.topic_state(topic, id, self.default_id.as_deref())
+    }
+
+    /// See [`Out::has_passed`].
+    pub(super) fn has_passed(&self, topic: &str, id: &str, at: Position, out: &Out<'_>) -> bool {
+        out.has_passed(topic, id, self.default_id.as_deref(), at)
     }
 
     pub(super) fn last_position(&self, id: &str) -> Option<Position> {

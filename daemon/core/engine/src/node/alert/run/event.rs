@@ -96,6 +96,8 @@ impl Evaluator {
             reading: None,
             why_ended: None,
             insertions,
+            key_with_rule: None,
+            default_id: self.default_id.clone(),
         };
         (body, errors)
     }
@@ -151,7 +153,8 @@ impl Evaluator {
 pub(super) fn send(topic: &Str, body: &Arc<Body>, out: &mut Out<'_>) {
     // After a crash, the task has to handle points again whose events were already sent. Times
     // can't tell which: a new event may come from a late point, or have the time of the last one.
-    if !out.sending().is_gap() || !out.has_passed(topic, &body.id, body.position) {
+    let rule = body.default_id.as_deref();
+    if !out.sending().is_gap() || !out.has_passed(topic, &body.id, rule, body.position) {
         out.effect(Effect::Raise { topic: topic.clone(), body: Arc::clone(body) });
     }
 }

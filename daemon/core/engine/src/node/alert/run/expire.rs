@@ -67,7 +67,7 @@ impl AlertNode {
             firing.filter(|alert| !known.contains(alert.group)).map(move |alert| (topic, alert))
         });
         for (topic, alert) in orphans.collect::<Vec<_>>() {
-            let Some(state) = out.topic_state(topic, alert.id) else { continue };
+            let Some(state) = evaluator.topic_state(topic, alert.id, out) else { continue };
             let name = &state.origin.name;
             let tags = &state.origin.tags;
             let group = &Group::new(example.dimensions(), name, tags);
@@ -142,7 +142,7 @@ impl Evaluator {
             }
         };
         let mut body = body.ended(&why);
-        if let Some(sent) = self.topics().find_map(|topic| out.topic_state(topic, &body.id)) {
+        if let Some(sent) = self.topics().find_map(|topic| self.topic_state(topic, &body.id, out)) {
             body.data.annotations = sent.origin.annotations;
         }
         self.raise_at(position_time, Body { quiet: self.alert.no_recoveries, ..body }, out);

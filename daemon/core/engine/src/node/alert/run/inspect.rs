@@ -163,6 +163,7 @@ impl Evaluator {
         CurrentAlert {
             topic: self.named().unwrap_or(self.source.name()).clone(),
             id: id.clone(),
+            rule: Str::default(),
             level,
             message: Str::default(),
             since,

@@ -117,7 +117,7 @@ impl Evaluator {
             // The event uses up its position, so that the later ones are the same on a member that
             // sends it.
             let position = self.next_position(&body.id, time, out);
-            if !self.topics().any(|topic| out.has_passed(topic, &body.id, position)) {
+            if !self.topics().any(|topic| self.has_passed(topic, &body.id, position, out)) {
                 out.count_dropped(DropReason::Past, point);
             }
             return Arc::new(body);

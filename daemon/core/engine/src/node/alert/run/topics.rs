@@ -67,7 +67,7 @@ impl Evaluator {
             return None;
         }
         let topic = self.topics().next()?;
-        let origin = out.topic_state(topic, &self.id(point))?.origin;
+        let origin = self.topic_state(topic, &self.id(point), out)?.origin;
         let is_other = origin.source == self.source && *origin.group != point.group.id();
         is_other.then(|| Group::new(point.group.dimensions(), &origin.name, &origin.tags))
     }
@@ -81,7 +81,7 @@ impl Evaluator {
         point: PointView<'_>,
         out: &mut Out<'_>,
     ) -> Option<EventState> {
-        let mut state = out.topic_state(topic, id)?;
+        let mut state = self.topic_state(topic, id, out)?;
         if state.level != Level::Ok && state.origin.task.is_empty() {
             state.origin = EventOrigin {
                 source: self.source.clone(),
@@ -116,8 +116,9 @@ impl AlertNode {
         since: Time,
         out: &Out<'_>,
     ) -> bool {
-        let id = self.evaluator.id(point);
-        self.evaluator.topics().any(|topic| out.has_passed(topic, &id, Position::at(since)))
+        let evaluator = &self.evaluator;
+        let id = evaluator.id(point);
+        evaluator.topics().any(|topic| evaluator.has_passed(topic, &id, Position::at(since), out))
     }
 
     /// Makes a group take its level from the topics again with its next data.
@@ -132,7 +133,7 @@ impl AlertNode {
         let point = PointView { group: &Group::none(), tags: &Tags::empty(), ..point };
         let Some(topic) = evaluator.topics().next() else { return };
         let id = evaluator.id(point);
-        let is_orphan = out.topic_state(topic, &id).is_some_and(|sent| {
+        let is_orphan = evaluator.topic_state(topic, &id, out).is_some_and(|sent| {
             sent.origin.source == evaluator.source
                 && sent.origin.tags.is_empty()
                 && evaluator.last_position(&id).is_none_or(|own| own.time <= sent.time)

@@ -55,8 +55,10 @@ impl Evaluator {
         for (body, data) in withheld.0.values() {
             let mut is_change = self.topics().next().is_none() && body.level != Level::Ok;
             for topic in self.topics() {
-                let level = out.topic_state(topic, &body.id).map_or(Level::Ok, |state| state.level);
-                if level != body.level && !out.has_passed(topic, &body.id, Position::at(body.time))
+                let level =
+                    self.topic_state(topic, &body.id, out).map_or(Level::Ok, |state| state.level);
+                if level != body.level
+                    && !self.has_passed(topic, &body.id, Position::at(body.time), out)
                 {
                     send(topic, body, out);
                     is_change = true;
