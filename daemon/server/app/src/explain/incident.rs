@@ -134,6 +134,7 @@ pub(super) mod tests {
             node: "alert2".into(),
             level: *level,
             id: "a".into(),
+            rule: "".into(),
             task: "t".into(),
             message: "".into(),
             tags: BTreeMap::new(),
