@@ -136,6 +136,7 @@ impl<'a> ChaosRun<'a> {
             destination: plan.destination(seed),
             spread: SPREADS[(seed % 2) as usize],
             narrate: plan.story,
+            ..Settings::default()
         };
         let mut world = World::formed(seed, plan.members, settings);
         world.checks.campaign = plan.campaign;

@@ -5,13 +5,14 @@
 //! data, which `truth.rs` computes, and a `deadman` by the specification in `beats.rs`.
 //!
 //! This is a library for tests and for the program `simulate`. Start with [`World`]. `chaos.rs`
-//! runs random faults from a seed, `restarts.rs` goes through all kinds of restarts, and
-//! `scenario.rs` plays the transcripts in `scenarios/`.
+//! runs random faults from a seed, `restarts.rs` goes through all kinds of restarts, `beliefs.rs`
+//! edits rules and handlers while receivers fail, and `scenario.rs` plays the transcripts in `scenarios/`.
 //!
 //! Invariant: the same seed gives the same trace on every platform.
 
 mod agenda;
 mod beats;
+mod beliefs;
 mod chaos;
 mod check;
 mod counts;

@@ -1,7 +1,7 @@
 //! The command line of `simulate`, and the summary of a chaos campaign.
 
 use std::collections::BTreeMap;
-use std::fmt::Write as _;
+use std::fmt::{Display, Write as _};
 use std::num::NonZero;
 use std::ops::Range;
 use std::panic::AssertUnwindSafe;
@@ -14,11 +14,12 @@ use clap::builder::RangedU64ValueParser;
 use clap::{Parser, ValueEnum};
 use serde::{Serialize, Serializer};
 
+use crate::beliefs::{BeliefOptions, Run};
 use crate::chaos::{ChaosPlan, ChaosRun, FaultKind};
 use crate::check::INVARIANTS;
 use crate::counts::Counts;
 use crate::measure::{self, Measurement, percentile};
-use crate::restarts::RestartOptions;
+use crate::restarts::{Case, RestartOptions};
 use crate::scenario;
 
 /// With this many seeds and all faults, every fault must happen and every invariant be checked.
@@ -51,6 +52,9 @@ pub enum SimulateCommand {
     /// Restart InfluxDB and the members in every way, and compare the alerts with the stored
     /// points. Exits with 1 if any alert is false, lost or late.
     Restarts(RestartOptions),
+    /// Edit rules and handlers while receivers and members fail. Exits with 1 if a receiver ends up
+    /// with other alerts than those that are firing for it, or is told of a false end.
+    Beliefs(BeliefOptions),
     /// Measure clusters without chaos. Exits with 1 if a target is missed.
     Measure {
         /// Cluster sizes, separated by commas.
@@ -98,7 +102,8 @@ impl SimulateCommand {
     pub fn run(self) -> Result<(String, bool), String> {
         match self {
             Self::Chaos(options) => options.run(),
-            Self::Restarts(options) => Ok(run_restarts(&options)),
+            Self::Restarts(options) => Ok(run_cases(&options.cases(), Case::run)),
+            Self::Beliefs(options) => Ok(run_cases(&options.runs(), Run::run)),
             Self::Measure { members, seeds, json } => {
                 let rows = measure::measure(&members, seeds.get());
                 let text = if json { to_json(&rows) } else { measure::table(&rows) };
@@ -124,11 +129,14 @@ fn on_all_cores<T>(items: impl Iterator<Item = T> + Send, job: impl Fn(T) + Sync
     });
 }
 
-fn run_restarts(options: &RestartOptions) -> (String, bool) {
-    let cases = options.cases();
+/// `run` returns the story of a case, and all that went wrong.
+fn run_cases<T: Copy + Sync + Display>(
+    cases: &[T],
+    run: fn(T) -> (String, Vec<String>),
+) -> (String, bool) {
     let results = Mutex::new(BTreeMap::new());
     on_all_cores(cases.iter().enumerate(), |(index, case)| {
-        let result = case.run();
+        let result = run(*case);
         results.lock().expect("no run panics with the lock").insert(index, result);
     });
 
@@ -154,7 +162,7 @@ pub(crate) fn value_name(value: &impl ValueEnum) -> String {
     value.to_possible_value().expect("no variant is skipped").get_name().to_owned()
 }
 
-fn parse_seeds(text: &str) -> Result<Range<u64>, std::num::ParseIntError> {
+pub(crate) fn parse_seeds(text: &str) -> Result<Range<u64>, std::num::ParseIntError> {
     match text.split_once("..") {
         Some((from, to)) => Ok(from.parse()?..to.parse()?),
         None => text.parse().map(|seed| seed..seed + 1),

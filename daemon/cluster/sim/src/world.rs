@@ -31,6 +31,7 @@ use rand::{Rng, SeedableRng};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use crate::agenda::Agenda;
+use crate::beliefs::receivers::Receivers;
 use crate::check::Checks;
 use crate::counts::Counts;
 use crate::fleet::Batch;
@@ -58,6 +59,8 @@ pub struct Settings {
     pub redundancy: usize,
     /// `[alert] delay-per-member`.
     pub delay: Duration,
+    /// `[alert] delivery-timeout`.
+    pub delivery_timeout: Duration,
     /// `[cluster] task-members`.
     pub task_members: usize,
     /// The number of zones, which the machines are in by turns.
@@ -74,6 +77,7 @@ impl Default for Settings {
         Self {
             redundancy: 0,
             delay: Duration::from_secs(10),
+            delivery_timeout: Duration::from_hours(1),
             task_members: 0,
             zones: 1,
             destination: Destination::default(),
@@ -169,6 +173,8 @@ pub struct World {
     pub(crate) network: Network,
     pub(crate) influxdb: InfluxDb,
     pub(crate) receiver: Receiver,
+    /// If set, these get all attempts in place of `receiver`.
+    pub(crate) receivers: Option<Receivers>,
     pub observed: Observed,
     pub(crate) checks: Checks,
     /// The first process that reaches this point is killed.
@@ -257,6 +263,7 @@ impl World {
             network: Network::default(),
             influxdb: InfluxDb::default(),
             receiver: Receiver::Well,
+            receivers: None,
             observed: Observed { poll_delay: settings.poll_delay(), ..Observed::default() },
             checks: Checks::default(),
             trap: None,
@@ -360,6 +367,7 @@ impl World {
         let mut config = Config::new(addresses(n));
         config.redundancy = self.settings.redundancy;
         config.delay_per_member = self.settings.delay;
+        config.delivery_timeout = self.settings.delivery_timeout;
         config.full_sync_interval = Duration::from_mins(5);
         config.task_members = self.settings.task_members;
         config.location.zone = format!("z{}", self.settings.zone_of(n)).into();

@@ -105,7 +105,7 @@ impl World {
                 self.schedule(after, Happening::Input(n, life, Input::Probed { id, result }));
             }
 
-            Output::Attempt { attempt, .. } => self.attempt(n, attempt),
+            Output::Attempt { attempt, handler } => self.attempt(n, attempt, &handler),
             // Ticket 0 is that of a rewrite of the journal.
             Output::Completed { ticket: Ticket(0), .. } => {
                 if let Some(records) = self.machines[n].rewriting.take() {

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use member::Input;
 use model::Str;
-use notify::{Attempt, Outcome};
+use notify::{Attempt, Handler, Outcome};
 use replica::{Clearance, Instant};
 
 use super::{Happening, Trap, World};
@@ -18,9 +18,18 @@ use crate::runner::{Job, Stage};
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// A connection is closed if a request is stuck on it for this long.
 const UNACKNOWLEDGED: Duration = Duration::from_secs(5);
+/// The time in which one of [`World::receivers`] responds.
+const RESPONSE_TIME: Duration = Duration::from_millis(6);
 
 impl World {
-    pub(super) fn attempt(&mut self, n: usize, attempt: Attempt) {
+    pub(super) fn attempt(&mut self, n: usize, attempt: Attempt, handler: &Handler) {
+        if let Some(receivers) = &mut self.receivers {
+            let (outcome, line) = receivers.respond(self.now, handler, &attempt.event);
+            self.say(|| format!("m{n} sends {line}"));
+            let input = Input::Attempted { token: attempt.token, outcome };
+            self.schedule(RESPONSE_TIME, Happening::Input(n, self.machines[n].life, input));
+            return;
+        }
         let was_killed = self.kill_if_trapped(n, Trap::Attempt);
         if was_killed {
             return;

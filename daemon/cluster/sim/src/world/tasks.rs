@@ -226,7 +226,9 @@ impl World {
         let placed = data.tasks.iter().filter(|id| !stops && placement.runs_here(id));
         let wanted: BTreeMap<Str, u64> = placed.filter_map(with_version).collect();
         for id in self.task_ids(n).into_iter().filter(|id| !wanted.contains_key(id)) {
-            self.stop_task(n, &id, Stop::Suspend);
+            if let Some(stopped) = self.stop_task(n, &id, Stop::Suspend) {
+                self.end_alerts_if_deleted(n, &id, stopped.task());
+            }
             if !stops {
                 self.machines[n].disk.snapshots.remove(&id);
             }
