@@ -86,10 +86,13 @@ fn tls_advice(error: &rustls::Error) -> Option<&'static str> {
         {
             "the server needs an X.509 version 3 certificate"
         }
-        InvalidCertificate(CertificateError::BadSignature) => "an RSA key needs at least 2048 bits",
+        InvalidCertificate(CertificateError::BadSignature) => {
+            "the trusted CA has the name of its issuer but another key, or an RSA key has fewer \
+             than 2048 bits"
+        }
         InvalidCertificate(CertificateError::UnknownIssuer) => {
             "add its CA to the configured CA file, or otherwise to /etc/ssl/certs; on Kubernetes, \
-             set spec.trustedCA"
+             to the tls.caSecretRef of an InfluxDB that has one, or otherwise to spec.trustedCA"
         }
         _ => return None,
     })

@@ -67,6 +67,6 @@ fn every_cause_is_shown_once() {
 fn a_tls_error_gets_its_advice_also_inside_others() {
     let unknown = rustls::Error::InvalidCertificate(rustls::CertificateError::UnknownIssuer);
     let text = causes(&io::Error::other(io::Error::other(unknown)));
-    assert!(text.contains("(add its CA"), "{text}");
+    assert!(text.contains("(add its CA") && text.contains("caSecretRef"), "{text}");
     assert_eq!(causes(&io::Error::other("UnknownIssuer")), "UnknownIssuer");
 }
