@@ -1231,6 +1231,9 @@ paths:
       operationId: testService
       tags: [config]
       summary: Test a service with its configured settings
+      description: >-
+        For `influxdb`, `cluster` names the connection, and the optional `database` is one that its
+        credentials must be able to read.
       x-permission: api
       requestBody:
         required: true

@@ -78,8 +78,11 @@ pub(crate) async fn run(
     };
     let message = match service {
         Service::InfluxDb => {
-            let cluster = given.get("cluster").and_then(Value::as_str).unwrap_or_default();
-            ask_influxdb(&app, cluster).await.err().unwrap_or_default()
+            let option = |name| given.get(name).and_then(Value::as_str).unwrap_or_default();
+            ask_influxdb(&app, option("cluster"), option("database"))
+                .await
+                .err()
+                .unwrap_or_default()
         }
         Service::Receiver(kind) => {
             let (event, options) = kind.sample(&given, clock::now()).map_err(undecoded)?;
@@ -92,12 +95,18 @@ pub(crate) async fn run(
 }
 
 /// Tries the address and the login of an `[[influxdb]]`. An empty name means the default one.
-async fn ask_influxdb(app: &App, name: &str) -> Result<(), String> {
+/// Unless `database` is empty, the login must also be able to read it.
+async fn ask_influxdb(app: &App, name: &str, database: &str) -> Result<(), String> {
     let clients = Clients::open(&app.overrides.in_effect().influxdb);
     let clients = clients.map_err(|e| e.to_string())?;
     let unknown = || format!("cluster {name:?} is not enabled or does not exist");
     let (_, client) = clients.get(name).ok_or_else(unknown)?;
     client.ping().await.map_err(|e| e.to_string())?;
+    if !database.is_empty() {
+        // InfluxDB checks the permission even if there is no such measurement.
+        let read = client.query(database, "SELECT * FROM kapacitor_service_test LIMIT 1").await;
+        return read.map(drop).map_err(|e| e.to_string());
+    }
 
     // A ping needs no login. A user may lack the right to this statement, and still be valid.
     match client.names("SHOW DATABASES").await {
