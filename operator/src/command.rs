@@ -100,10 +100,13 @@ fn with_context(
 
 async fn operate(flags: &Flags, context: Arc<Context>) -> anyhow::Result<()> {
     let default_level = |_| EnvFilter::new("info,kube_runtime=warn");
+    // The client's warning about a response that it can't decode quotes the whole response.
+    let filter = EnvFilter::try_from_default_env().unwrap_or_else(default_level);
+    let filter = filter.add_directive("kube_client::client=error".parse()?);
     tracing_subscriber::fmt()
         .json()
         .with_span_list(false)
-        .with_env_filter(EnvFilter::try_from_default_env().unwrap_or_else(default_level))
+        .with_env_filter(filter)
         .with_writer(std::io::stderr)
         .init();
     let health = Health::default();

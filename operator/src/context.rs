@@ -8,12 +8,14 @@ use k8s_openapi::api::core::v1::ObjectReference;
 use kube::core::NamespaceResourceScope;
 use kube::runtime::events::{Event, EventType, Recorder, Reporter};
 use kube::runtime::reflector::Store;
+use kube::runtime::watcher;
 use kube::{Api, Client, Resource};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tokio::sync::OnceCell;
 
 use crate::crd::KapacitorCluster;
+use crate::decoded::Decoded;
 use crate::metrics::Metrics;
 
 /// Name of the field manager, and of the source of events.
@@ -64,7 +66,7 @@ pub struct Context {
     pub metrics: Metrics,
     /// Caches of the watched clusters, one for each scope. Set when the controller of clusters
     /// starts.
-    pub(crate) cluster_stores: OnceLock<Vec<Store<KapacitorCluster>>>,
+    pub(crate) cluster_stores: OnceLock<Vec<Store<Decoded<KapacitorCluster>>>>,
     recorder: Recorder,
     is_openshift: OnceCell<bool>,
 }
@@ -109,8 +111,17 @@ impl Context {
     }
 
     /// All watched clusters, from the cache. Empty unless this process leads.
-    pub fn clusters(&self) -> Vec<Arc<KapacitorCluster>> {
+    pub fn clusters(&self) -> Vec<Arc<Decoded<KapacitorCluster>>> {
         self.cluster_stores.get().into_iter().flatten().flat_map(Store::state).collect()
+    }
+
+    /// Logs and counts the failure of a watch. The watch starts again by itself.
+    pub fn watch_failed(&self, controller: &str, error: &watcher::Error) {
+        // Kubernetes routinely ends a watch whose resource version has expired.
+        if !matches!(error, watcher::Error::WatchError(status) if status.code == 410) {
+            tracing::warn!(controller, error = connect::causes(error), "watch failed");
+            self.metrics.watch_failures.with_label_values(&[controller]).inc();
+        }
     }
 
     /// Logs and publishes an event about a resource.

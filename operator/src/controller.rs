@@ -1,16 +1,18 @@
 //! The controller of KapacitorClusters.
 //!
 //! ```text
-//! read → validate → apply objects → add and remove members → drop subscriptions → write status
+//! read → validate → apply objects → restart pods → add and remove members → delete claims
+//!      → drop subscriptions → write status
 //! ```
 //!
 //! Each reconcile starts from live objects and from the member lists, and each step can be
 //! repeated, so the operator can crash at any point. Members form the cluster by themselves
-//! (`[cluster] seeds`), and Kubernetes rolls the pods.
+//! (`[cluster] seeds`).
 
 pub mod build;
 mod canary;
 pub mod desired;
+mod hand_over;
 mod helm_test;
 mod influxdbs;
 mod membership;
@@ -19,7 +21,7 @@ mod objects;
 mod owner;
 mod pod;
 mod progress;
-mod rolling_update;
+mod read_access;
 mod snapshot;
 mod stall;
 mod start_inputs;
@@ -27,6 +29,8 @@ mod status;
 mod subscriptions;
 #[cfg(test)]
 mod tests;
+mod update;
+mod update_events;
 mod volumes;
 
 use std::sync::Arc;
@@ -45,6 +49,7 @@ use serde_json::json;
 
 use crate::context::Context;
 use crate::crd::KapacitorCluster;
+use crate::decoded::Decoded;
 use crate::definitions::Selection;
 use crate::name::{self, Names};
 use crate::reason::{Blocker, Failure, Outcome, Reason, Wait, failed_to};
@@ -58,25 +63,26 @@ use subscriptions::Subscriptions;
 pub async fn run(context: &Arc<Context>) {
     let state = Arc::new(State { context: context.clone(), memories: Memories::default() });
     let managed = watcher::Config::default().labels(name::MANAGED);
-    let cluster_of = |pod: Pod| {
+    let cluster_of = |pod: Decoded<Pod>| {
         Some(ObjectRef::new(pod.labels().get(name::INSTANCE)?).within(&pod.namespace()?))
     };
     let controller = |scope| {
         Controller::new(context.scoped_api(scope), watcher::Config::default())
-            .owns(context.scoped_api::<StatefulSet>(scope), managed.clone())
+            .owns(context.scoped_api::<Decoded<StatefulSet>>(scope), managed.clone())
             .watches(context.scoped_api(scope), managed.clone(), cluster_of)
     };
-    let controllers: Vec<Controller<KapacitorCluster>> = context.scopes().map(controller).collect();
+    let controllers: Vec<Controller<Decoded<KapacitorCluster>>> =
+        context.scopes().map(controller).collect();
     context.cluster_stores.get_or_init(|| controllers.iter().map(Controller::store).collect());
     let retry = |_, error: &Blocker, _| Action::requeue(error.reason().retry_after());
     let runs = controllers.into_iter().map(|controller| {
-        controller.run(reconcile, retry, state.clone()).for_each(async |result| {
+        controller.run(reconcile, retry, state.clone()).for_each(async |result| match result {
             // A retry for a resource that was deleted meanwhile is not a failure.
-            if let Err(error) = result
-                && !matches!(error, controller::Error::ObjectNotFound(_))
-            {
-                tracing::warn!(error = connect::causes(&error), "reconcile failed");
+            Ok(_) | Err(controller::Error::ObjectNotFound(_)) => {}
+            Err(controller::Error::QueueError(error)) => {
+                context.watch_failed("kapacitorcluster", &error);
             }
+            Err(error) => tracing::warn!(error = connect::causes(&error), "reconcile failed"),
         })
     });
     join_all(runs).await;
@@ -89,17 +95,25 @@ struct State {
 }
 
 #[tracing::instrument(skip_all, fields(namespace = cached.namespace(), cluster = cached.name_any()))]
-async fn reconcile(cached: Arc<KapacitorCluster>, state: Arc<State>) -> Result<Action, Blocker> {
+async fn reconcile(
+    cached: Arc<Decoded<KapacitorCluster>>,
+    state: Arc<State>,
+) -> Result<Action, Blocker> {
     let start = Instant::now();
-    let names = Names::from_resource(&cached);
+    let names = Names::from_resource(&cached.object);
     let result = async {
         // The cache can lag behind, and removing a member cannot be undone.
         let live = state.context.api(&names.namespace).get_opt(&names.cluster).await;
-        let Some(cluster) = live.map_err(failed_to("read the resource"))? else { return Ok(None) };
+        let live: Option<Decoded<_>> = live.map_err(failed_to("read the resource"))?;
+        let Some(Decoded { object: cluster, error }) = live else { return Ok(None) };
         let context = &*state.context;
         let memory = state.memories.for_cluster(&cluster, context);
         let names = Names::from_resource(&cluster);
-        Box::pin(Reconciler { context, memory, cluster, names }.run()).await
+        let reconciler = Reconciler { context, memory, cluster, names };
+        match error {
+            None => Box::pin(reconciler.run()).await,
+            Some(error) => reconciler.report_undecodable(error).await.map(|()| None),
+        }
     };
     let result = result.await;
     let failed = matches!(result, Err(Blocker::Failed(Failure::Request, _)));
@@ -179,15 +193,17 @@ impl Reconciler<'_> {
         let is_on_openshift =
             self.context.is_openshift().await.map_err(failed_to("list the API groups"))?;
         let desired = Desired { is_on_openshift, ..desired };
-        let (objects, hold) = self.apply_objects(&desired, snapshot, reached).await?;
+        let (objects, hold, update) = self.apply_objects(&desired, snapshot, reached).await?;
         self.announce_rolling_update(snapshot).await;
         self.replace_waiting_claims(snapshot).await?;
-        self.restart_stuck_pods(snapshot, hold.partition).await?;
+        self.restart_pods(snapshot, &update).await?;
         self.change_membership(snapshot).await?;
         match (snapshot.check_progress(), hold.blocker) {
             // The canary's error is the reason why pods are left to update.
             (Ok(()) | Err(Blocker::Waiting(..)), Some(blocker)) => return Err(blocker),
-            (progress, _) => progress?,
+            (progress, _) => {
+                progress.map_err(|blocker| snapshot.explain_delay(blocker, &update))?;
+            }
         }
         self.reconcile_claims(snapshot).await?;
         // The PodMonitor comes last, since members work without it.
@@ -207,10 +223,10 @@ impl Reconciler<'_> {
         }
         let version = self.cluster.resource_version();
         let patch = json!({"metadata": {"resourceVersion": version, "finalizers": finalizers}});
-        let api = self.context.api(&self.names.namespace);
+        let api = self.context.api::<Decoded<KapacitorCluster>>(&self.names.namespace);
         let patched =
             api.patch(&self.names.cluster, &PatchParams::default(), &Patch::Merge(patch)).await;
-        self.cluster = patched.map_err(failed_to("update the finalizers"))?;
+        self.cluster = patched.map_err(failed_to("update the finalizers"))?.object;
         Ok(())
     }
 }

@@ -54,8 +54,8 @@ pub use monitoring::{Monitoring, PodMonitoring};
 pub use network::{DisruptionBudget, External, NetworkPolicy};
 pub use object_refs::{CaConfigMapRef, ConfigMapRef, SecretKeyRef, SecretRef, UsersSecretRef};
 pub use pod::{
-    ClaimPolicy, Image, Load, LoadKind, PodTemplate, PodTemplateMetadata, PullPolicy, Storage,
-    UpdateStrategy,
+    AntiAffinity, ClaimPolicy, Image, Load, LoadKind, PodTemplate, PodTemplateMetadata, PullPolicy,
+    Storage, UpdateStrategy,
 };
 pub use service::{Service, ServiceType, TrafficPolicy};
 pub use status::{InfluxdbStatus, KapacitorClusterStatus, MemberState, MemberStatus};
@@ -259,6 +259,11 @@ pub struct KapacitorClusterSpec {
     #[serde(default, rename = "trustedCA", skip_serializing_if = "Option::is_none")]
     pub trusted_ca: Option<CaConfigMapRef>,
 
+    /// Whether each member needs its own node: Preferred or Required. With Required, a pod stays
+    /// pending if there is no free node, or if its local volume is on another member's node.
+    #[serde(default)]
+    pub anti_affinity: AntiAffinity,
+
     /// Overrides for the member pods.
     #[serde(default)]
     pub pod_template: PodTemplate,
@@ -373,7 +378,7 @@ fn cluster_local() -> String {
     "cluster.local".to_owned()
 }
 
-/// Accepts `cpu: 1` like `cpu: "1"`. One resource that fails to parse would stop the watch of all.
+/// Accepts `cpu: 1` like `cpu: "1"`.
 fn quantities_as_text<'de, D: Deserializer<'de>>(
     from: D,
 ) -> Result<ResourceRequirements, D::Error> {

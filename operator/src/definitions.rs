@@ -33,6 +33,7 @@ use tokio::task::JoinHandle;
 
 use crate::context::{Context, Object};
 use crate::crd::{KapacitorCluster, KapacitorHandler, KapacitorTask, KapacitorTemplate};
+use crate::decoded::Decoded;
 use cache::{Cache, ObjectKey};
 pub(crate) use check::{check_in_child, run_as_child};
 use resource::Definition;
@@ -75,35 +76,32 @@ pub async fn run(context: Arc<Context>) {
     let mut watches = Vec::new();
     for scope in context.scopes() {
         watches.extend([
-            shared.watch(&shared.clusters, scope, |cluster: KapacitorCluster, _| Some(cluster)),
-            shared.watch(&shared.templates, scope, |template: KapacitorTemplate, old| {
-                Definition::new(
-                    &template,
-                    DefinitionSpec::Template(template.spec.clone()),
-                    &template.status,
-                    old,
-                )
+            // A cluster that can't be decoded keeps its last usable spec, or is left alone.
+            shared.watch(&shared.clusters, scope, |cluster: Decoded<KapacitorCluster>, _| {
+                cluster.error.is_none().then_some(cluster.object)
             }),
-            shared.watch(&shared.tasks, scope, |task: KapacitorTask, old| {
-                Definition::new(&task, DefinitionSpec::Task(task.spec.clone()), &task.status, old)
+            shared.watch(&shared.templates, scope, |template: Decoded<KapacitorTemplate>, old| {
+                let KapacitorTemplate { spec, status, .. } = &template.object;
+                Definition::new(&template, DefinitionSpec::Template(spec.clone()), status, old)
             }),
-            shared.watch(&shared.handlers, scope, |handler: KapacitorHandler, old| {
-                Definition::new(
-                    &handler,
-                    DefinitionSpec::Handler(handler.spec.clone()),
-                    &handler.status,
-                    old,
-                )
+            shared.watch(&shared.tasks, scope, |task: Decoded<KapacitorTask>, old| {
+                let KapacitorTask { spec, status, .. } = &task.object;
+                Definition::new(&task, DefinitionSpec::Task(spec.clone()), status, old)
+            }),
+            shared.watch(&shared.handlers, scope, |handler: Decoded<KapacitorHandler>, old| {
+                let KapacitorHandler { spec, status, .. } = &handler.object;
+                Definition::new(&handler, DefinitionSpec::Handler(spec.clone()), status, old)
             }),
         ]);
 
         // Namespaces are cluster-scoped, so an operator that is limited to some of them cannot
         // watch their labels.
         if scope.is_none() {
-            let api = Api::<Namespace>::all(context.client.clone());
-            let labels =
-                |namespace: Namespace, _: Option<&Labels>| Some(namespace.labels().clone());
-            watches.push(shared.namespaces.watch(api, None, labels, &shared.changed).boxed());
+            let api = Api::<Decoded<Namespace>>::all(context.client.clone());
+            let labels = |namespace: Decoded<Namespace>, _: Option<&Labels>| {
+                Some(namespace.labels().clone())
+            };
+            watches.push(shared.namespaces.watch(api, None, labels, &shared).boxed());
         }
     }
 
@@ -138,9 +136,9 @@ impl Shared {
         &'a self,
         cache: &'a Cache<T>,
         scope: Option<&'a str>,
-        convert: fn(K, Option<&T>) -> Option<T>,
+        convert: fn(Decoded<K>, Option<&T>) -> Option<T>,
     ) -> BoxFuture<'a, ()> {
-        cache.watch(self.context.scoped_api(scope), scope, convert, &self.changed).boxed()
+        cache.watch(self.context.scoped_api(scope), scope, convert, self).boxed()
     }
 
     fn is_complete(&self) -> bool {

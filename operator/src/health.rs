@@ -15,6 +15,7 @@ use tokio::sync::watch;
 
 use crate::context::Context;
 use crate::crd::KapacitorCluster;
+use crate::decoded::Decoded;
 
 /// Time between checks of the CRD, while it is missing and while it exists.
 const WHILE_MISSING: Duration = Duration::from_secs(2);
@@ -75,8 +76,8 @@ impl Health {
 pub(crate) async fn list_errors(context: &Context) -> Vec<String> {
     let mut errors = Vec::new();
     for scope in context.scopes() {
-        let clusters = context.scoped_api::<KapacitorCluster>(scope);
-        let Err(error) = clusters.list_metadata(&ListParams::default().limit(1)).await else {
+        let clusters = context.scoped_api::<Decoded<KapacitorCluster>>(scope);
+        let Err(error) = clusters.list(&ListParams::default().limit(1)).await else {
             continue;
         };
         errors.push(match (scope, &error) {

@@ -11,6 +11,7 @@ pub mod command;
 pub mod context;
 pub mod controller;
 pub mod crd;
+pub mod decoded;
 pub mod definitions;
 mod health;
 mod lease;

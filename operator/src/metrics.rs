@@ -12,6 +12,7 @@ use prometheus::{
 };
 
 use crate::crd::KapacitorCluster;
+use crate::decoded::Decoded;
 
 /// Buckets for the duration of a reconcile, in seconds.
 const BUCKETS: [f64; 8] = [0.01, 0.05, 0.1, 0.5, 1.0, 5.0, 10.0, 60.0];
@@ -31,6 +32,7 @@ pub struct Metrics {
     reconciliations: IntCounterVec,
     reconcile_seconds: HistogramVec,
     definitions: Mutex<Vec<DefinitionReadiness>>,
+    pub watch_failures: IntCounterVec,
     pub leader: IntGauge,
     pub crd_missing: IntGauge,
     pub subscriptions_dropped: IntCounter,
@@ -54,7 +56,18 @@ impl Default for Metrics {
         );
         let duration = opts("reconcile_duration_seconds", "Reconciliation duration in seconds.");
         let duration = HistogramOpts::from(duration).buckets(BUCKETS.to_vec());
+        let watch_failures = opts(
+            "watch_failures_total",
+            "Total number of failed attempts to list or watch objects.",
+        );
+        let watch_failures =
+            register(&registry, IntCounterVec::new(watch_failures, &["controller"]));
+        // The series start at 0, so that `increase` sees the first failure.
+        for controller in ["kapacitorcluster", "definitions"] {
+            watch_failures.with_label_values(&[controller]).reset();
+        }
         Self {
+            watch_failures,
             reconciliations: register(
                 &registry,
                 IntCounterVec::new(reconciliations, &["controller", "outcome"]),
@@ -93,7 +106,7 @@ impl Metrics {
     }
 
     /// Renders all metrics in the text format of Prometheus.
-    pub fn render(&self, clusters: &[Arc<KapacitorCluster>]) -> String {
+    pub fn render(&self, clusters: &[Arc<Decoded<KapacitorCluster>>]) -> String {
         let definitions = definition_metrics(&self.definitions.lock());
         let families = [&self.registry, &cluster_metrics(clusters), &definitions]
             .map(Registry::gather)
@@ -102,7 +115,7 @@ impl Metrics {
     }
 }
 
-fn cluster_metrics(clusters: &[Arc<KapacitorCluster>]) -> Registry {
+fn cluster_metrics(clusters: &[Arc<Decoded<KapacitorCluster>>]) -> Registry {
     let registry = Registry::new();
     let gauges = |name, help, label| {
         register(&registry, IntGaugeVec::new(opts(name, help), &["namespace", "cluster", label]))
@@ -113,7 +126,7 @@ fn cluster_metrics(clusters: &[Arc<KapacitorCluster>]) -> Registry {
     let managed = opts("managed_clusters", "Number of clusters managed by the operator.");
     register(&registry, IntGauge::with_opts(managed)).set(clusters.len() as i64);
     for cluster in clusters {
-        let Some(status) = &cluster.status else { continue };
+        let Some(status) = &cluster.object.status else { continue };
         let namespace = cluster.namespace().unwrap_or_default();
         let name = cluster.name_any();
         for member in &status.members {
@@ -229,6 +242,7 @@ The operator exposes these Prometheus metrics at `/metrics` on port 8080. Its He
             r#"cluster_condition{cluster="demo",namespace="ns",type="Ready"} 0"#,
             r#"reconciliations_total{controller="c",outcome="error"} 0"#,
             r#"definition_ready{kind="KapacitorTask",name="cpu",namespace="ns",reason="Failing"} 0"#,
+            r#"watch_failures_total{controller="definitions"} 0"#,
             "managed_clusters 1",
             "subscriptions_orphaned_total 0",
         ] {

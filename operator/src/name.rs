@@ -20,6 +20,13 @@ const SUBSCRIPTION: &str = "kapacitor-";
 pub const FINALIZER: &str = "kapacitor.dev/cleanup";
 /// Annotation of a pod, set by users: `true` replaces its member by a new one with a new volume.
 pub const REPLACE: &str = "kapacitor.dev/replace";
+/// Annotation of a pod, set by users: `true` updates it without waiting for the other pods.
+pub const UPDATE_NOW: &str = "kapacitor.dev/update-now";
+/// Annotation of a volume claim, set by the operator: `true` if its member has handed over its data
+/// and left the cluster.
+pub const HANDED_OVER: &str = "kapacitor.dev/handed-over";
+/// Annotation of a volume claim, set by users: `true` removes its member without a handover.
+pub const GIVE_UP: &str = "kapacitor.dev/give-up";
 /// Annotation of a volume claim: `storageClassName` of the resource when the claim was created. The
 /// claim's own field does not tell that, since Kubernetes fills in the default class.
 pub const STORAGE_CLASS: &str = "kapacitor.dev/storage-class";

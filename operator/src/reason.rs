@@ -132,6 +132,15 @@ impl Blocker {
         }
     }
 
+    /// The same blocker, with more text at the end of its message.
+    #[must_use]
+    pub fn followed_by(self, text: &str) -> Self {
+        match self {
+            Self::Waiting(wait, message) => wait.because(format!("{message}; {text}")),
+            Self::Failed(failure, message) => failure.because(format!("{message}; {text}")),
+        }
+    }
+
     pub fn reason(&self) -> Reason {
         match self {
             Self::Waiting(wait, _) => Reason::Waiting(*wait),

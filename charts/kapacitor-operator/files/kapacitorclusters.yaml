@@ -83,6 +83,13 @@ spec:
                 default: false
                 description: Allows `exec` handlers. Anyone who can define a handler can then run commands in the pods. The default image contains no other executables.
                 type: boolean
+              antiAffinity:
+                default: Preferred
+                description: 'Whether each member needs its own node: Preferred or Required. With Required, a pod stays pending if there is no free node, or if its local volume is on another member''s node.'
+                enum:
+                - Preferred
+                - Required
+                type: string
               cluster:
                 default:
                   taskMembers: 0

@@ -1,8 +1,8 @@
-//! Stops a change of the InfluxDB settings at the first pod, the canary, until its member has
-//! authenticated.
+//! Stops a change of the InfluxDB settings at the first pod, the canary, until its member can
+//! use them.
 //!
 //! Each reconcile derives the hold from the settings, an annotation of the pods, and the
-//! fingerprints in the status. It takes effect through the `partition` of the StatefulSet.
+//! fingerprints in the status. `update.rs` applies it.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -20,12 +20,12 @@ use crate::reason::{Blocker, Wait};
 const ANNOTATION: &str = "kapacitor.dev/influxdb-settings";
 
 /// Identifies the settings of all InfluxDBs in a pod template.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) struct SettingsVersion {
-    /// The number of changes so far. It makes a revert restart all pods: one that restarted during
-    /// the hold has the old template, but has read the bad settings.
-    changes: u64,
-    hash: u64,
+    /// The number of changes so far. It makes a revert restart all pods: one whose container
+    /// restarted during the hold has the old template, but has read the bad settings.
+    pub(super) changes: u64,
+    pub(super) hash: u64,
 }
 
 impl SettingsVersion {
@@ -34,7 +34,7 @@ impl SettingsVersion {
         Some(Self { changes: changes.parse().ok()?, hash: u64::from_str_radix(hash, 16).ok()? })
     }
 
-    fn mark(self, set: &mut StatefulSet) {
+    pub(super) fn mark(self, set: &mut StatefulSet) {
         let metadata = set.spec.get_or_insert_default().template.metadata.get_or_insert_default();
         let annotations = metadata.annotations.get_or_insert_default();
         annotations.insert(ANNOTATION.to_owned(), self.to_string());
@@ -49,7 +49,7 @@ impl fmt::Display for SettingsVersion {
 
 /// The InfluxDB settings that the pods should have.
 pub(super) struct Rollout {
-    version: SettingsVersion,
+    pub(super) version: SettingsVersion,
     /// The fingerprint of each entry of `spec.influxdb`.
     fingerprints: Vec<String>,
 }
@@ -85,22 +85,10 @@ impl Rollout {
         })
     }
 
-    /// The lowest pod that Kubernetes may update.
-    pub(super) fn partition(&self, snapshot: &Snapshot, reached: &Reached) -> i32 {
-        if self.fingerprints.iter().all(|fingerprint| reached.contains(fingerprint)) {
-            return snapshot.partition;
-        }
-        // A member that is about to be removed makes no canary.
-        let size = snapshot.next_size();
-        let held = if size > snapshot.replicas { size } else { size - 1 };
-        held.max(snapshot.partition)
-    }
-
-    /// Writes the version and the partition into the StatefulSet.
-    pub(super) fn mark(&self, set: &mut StatefulSet, partition: i32) {
-        self.version.mark(set);
-        let strategy = set.spec.get_or_insert_default().update_strategy.get_or_insert_default();
-        strategy.rolling_update.get_or_insert_default().partition = Some(partition);
+    /// The version of the settings, unless a canary has used all of them.
+    pub(super) fn untested(&self, reached: &Reached) -> Option<SettingsVersion> {
+        let is_tested = self.fingerprints.iter().all(|fingerprint| reached.contains(fingerprint));
+        (!is_tested).then_some(self.version)
     }
 }
 
@@ -114,10 +102,13 @@ impl Snapshot {
     }
 }
 
-/// How far the rolling update may go.
+/// What the InfluxDB settings mean for an update.
+#[derive(Default)]
 pub(super) struct Hold {
-    /// The lowest pod that may be updated.
-    pub(super) partition: i32,
+    /// Settings that only the canary, and pods that are down anyway, may get.
+    pub(super) untested: Option<SettingsVersion>,
+    /// The members that can't alert with their present settings, and are due to get others.
+    pub(super) locked_out: BTreeSet<i32>,
     /// The error of the canary, if it has tried the new settings and failed.
     pub(super) blocker: Option<Blocker>,
 }
@@ -129,12 +120,12 @@ impl Hold {
         if let Some(version) = snapshot.settings_version() {
             version.mark(set);
         }
-        Self { partition: snapshot.partition, blocker: None }
+        Self::default()
     }
 }
 
 impl Reconciler<'_> {
-    /// Has the canary try each changed InfluxDB, and limits the update of `set` until all work.
+    /// Has the canary try each changed InfluxDB, and writes the version into `set`.
     pub(super) async fn hold_rollout(
         &self,
         set: &mut StatefulSet,
@@ -155,7 +146,11 @@ impl Reconciler<'_> {
                 if reached.contains(fingerprint) {
                     continue;
                 }
-                if let Err(error) = influxdbs::test(influxdb, snapshot, canary, reached).await {
+                let test = async {
+                    influxdbs::test(influxdb, snapshot, canary, reached).await?;
+                    snapshot.check_read_access(influxdb, canary, rollout.version).await
+                };
+                if let Err(error) = test.await {
                     blocker = Some(Wait::Influxdb.because(format!(
                         "{} can't use the new settings for InfluxDB {}, so the rollout is on \
                          hold; fix or revert the change: {error}",
@@ -168,8 +163,8 @@ impl Reconciler<'_> {
             }
         }
 
-        let partition = rollout.partition(snapshot, reached);
-        rollout.mark(set, partition);
-        Ok(Hold { partition, blocker })
+        rollout.version.mark(set);
+        let locked_out = snapshot.locked_out(&self.cluster.spec.influxdb, rollout.version).await;
+        Ok(Hold { untested: rollout.untested(reached), locked_out, blocker })
     }
 }

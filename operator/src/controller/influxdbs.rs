@@ -74,16 +74,38 @@ pub(super) async fn test(
     ordinal: i32,
     reached: &mut Reached,
 ) -> Result<(), String> {
-    let client = snapshot.apis[&ordinal].admin(&snapshot.members[&ordinal].cluster_id);
-    let request = async { client?.test_influxdb(&influxdb.name).await };
-    let Ok(response) = tokio::time::timeout(TEST_TIMEOUT, request).await else {
-        let urls = influxdb.urls.join(", ");
-        return Err(format!("no response from {urls} within {}s", TEST_TIMEOUT.as_secs()));
-    };
-    let test = response.map_err(|error| error.to_string())?;
-    if !test.success {
-        return Err(test.message);
-    }
+    let response = ask(snapshot, ordinal, &influxdb.name, "").await;
+    response.map_err(|error| match error {
+        Refusal::Timeout => format!("{error} from {}", influxdb.urls.join(", ")),
+        Refusal::Other(message) => message,
+    })?;
     reached.insert(fingerprint(&influxdb.into()));
     Ok(())
+}
+
+/// Why a member could not use an InfluxDB.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum Refusal {
+    #[error("no response within {}s", TEST_TIMEOUT.as_secs())]
+    Timeout,
+    #[error("{0}")]
+    Other(String),
+}
+
+/// Has the member in this pod connect to the InfluxDB `name`, and read from `database` unless that
+/// is empty.
+pub(super) async fn ask(
+    snapshot: &Snapshot,
+    ordinal: i32,
+    name: &str,
+    database: &str,
+) -> Result<(), Refusal> {
+    let client = snapshot.apis[&ordinal].admin(&snapshot.members[&ordinal].cluster_id);
+    let request = async { client?.test_influxdb(name, database).await };
+    match tokio::time::timeout(TEST_TIMEOUT, request).await {
+        Ok(Ok(test)) if test.success => Ok(()),
+        Ok(Ok(test)) => Err(Refusal::Other(test.message)),
+        Ok(Err(error)) => Err(Refusal::Other(error.to_string())),
+        Err(_) => Err(Refusal::Timeout),
+    }
 }

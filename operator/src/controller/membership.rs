@@ -1,8 +1,7 @@
 //! Adds, removes and replaces members, one at a time.
 //!
-//! `spec.replicas` is the goal and the member list is the progress; nothing else is recorded. The
-//! StatefulSet shrinks only after the member in its highest pod has left the list and handed over
-//! its pending alerts.
+//! `spec.replicas` is the goal and the member list is the progress. The StatefulSet shrinks only
+//! after the member in its highest pod has left the list and handed over (`hand_over.rs`).
 
 use std::collections::BTreeSet;
 
@@ -31,11 +30,12 @@ pub(super) enum Change {
 impl Snapshot {
     /// The size that the StatefulSet should have now.
     pub(super) fn next_size(&self) -> i32 {
-        if self.replicas == 0 || self.size() <= self.replicas {
-            return self.replicas;
+        let needed = self.last_to_hand_over().map_or(self.replicas, |ordinal| ordinal + 1);
+        if needed == 0 || self.size() <= needed {
+            return needed;
         }
         match self.listed().last().map(|(ordinal, _)| ordinal).max(self.handing_over()) {
-            Some(highest) => (highest + 1).clamp(self.replicas, self.size()),
+            Some(highest) => (highest + 1).clamp(needed, self.size()),
             None => self.size(),
         }
     }
@@ -64,12 +64,10 @@ impl Snapshot {
         if let Some((ordinal, _)) = alone.next() {
             return Some(Change::Add(*ordinal));
         }
-        if let Some((ordinal, id)) =
-            self.listed().last().filter(|(ordinal, _)| *ordinal >= self.replicas)
+        if let Some((ordinal, id)) = self.listed().last()
+            && self.may_remove(ordinal)
         {
-            // A member that stays must take over, and the previous removal must be complete.
-            let may_remove = contact < self.replicas && self.handing_over().is_none();
-            return may_remove.then_some(Change::Remove(ordinal, id));
+            return Some(Change::Remove(ordinal, id));
         }
         let is_settled = |pod: &PodState| {
             if pod.is_terminating() {
@@ -80,8 +78,21 @@ impl Snapshot {
         };
         let may_replace =
             (0..self.replicas).all(|ordinal| self.pods.get(&ordinal).is_some_and(is_settled));
-        let (ordinal, _) = self.pods.iter().find(|(_, pod)| pod.replace && may_replace)?;
+        let mut staying = self.pods.range(..self.replicas);
+        let (ordinal, _) = staying.find(|(_, pod)| pod.replace && may_replace)?;
         Some(Change::Replace(*ordinal))
+    }
+
+    /// True if a member is to leave, one that stays has its data, and the previous removal is
+    /// complete.
+    fn may_remove(&self, ordinal: i32) -> bool {
+        let Some((successor, contact)) = self.contact() else { return false };
+        let is_copied =
+            contact.is_ready && contact.synced.contains(&ordinal) && self.is_in_sync(ordinal);
+        ordinal >= self.replicas
+            && successor < self.replicas
+            && self.handing_over().is_none()
+            && (is_copied || !self.holds_data(ordinal))
     }
 
     /// The new `status.members`. A member in `recorded` that has left the cluster stays as
@@ -94,6 +105,7 @@ impl Snapshot {
             let responds = self.members.get(&ordinal).is_some_and(|member| member.id == id);
             let state = match leaves(ordinal) {
                 true if self.listed().any(|listed| listed == (ordinal, id)) => MemberState::Leaving,
+                true if self.holds_data(ordinal) => MemberState::Leaving,
                 true => MemberState::Removed,
                 false if !responds => MemberState::Unreachable,
                 false if self.is_in_sync(ordinal) => MemberState::InSync,
@@ -111,7 +123,8 @@ impl Snapshot {
             if statuses.iter().any(|status| status.member_id == old.member_id) {
                 continue;
             }
-            let is_gone = leaves(ordinal) || self.members.contains_key(&ordinal);
+            let is_gone =
+                leaves(ordinal) && !self.holds_data(ordinal) || self.members.contains_key(&ordinal);
             let state = match old.state {
                 MemberState::Removed => MemberState::Removed,
                 _ if is_gone && self.contact().is_some() => MemberState::Removed,
@@ -165,7 +178,7 @@ impl Reconciler<'_> {
 
     async fn replace(&self, snapshot: &Snapshot, ordinal: i32) -> Result<(), Blocker> {
         let pod = self.names.pod(ordinal);
-        if !(0..snapshot.replicas).any(|other| other != ordinal && snapshot.is_in_sync(other)) {
+        if !(0..snapshot.size()).any(|other| other != ordinal && snapshot.is_in_sync(other)) {
             return Err(Failure::MembershipBlocked.because(format!(
                 "cannot replace {pod}: no other member is in sync, so all definitions would be lost"
             )));

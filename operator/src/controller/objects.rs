@@ -13,6 +13,7 @@ use super::desired::Desired;
 use super::influxdbs::Reached;
 use super::owner::Owner;
 use super::snapshot::Snapshot;
+use super::update::Update;
 use super::{Reconciler, volumes};
 use crate::admin_key::AdminKey;
 use crate::context::{MANAGER, Object};
@@ -30,7 +31,7 @@ impl Reconciler<'_> {
         desired: &Desired,
         snapshot: &Snapshot,
         reached: &mut Reached,
-    ) -> Result<(Children, Hold), Blocker> {
+    ) -> Result<(Children, Hold, Update), Blocker> {
         snapshot.set.as_deref().map_or(Ok(()), |set| self.check_owner(set))?;
         let spec = &self.cluster.spec;
         if spec.http.admin_key_secret_ref.is_none() {
@@ -56,9 +57,12 @@ impl Reconciler<'_> {
         } else {
             Hold::stopped(&mut children.set, snapshot)
         };
+        let update = snapshot.plan_update(&hold);
+        update.mark(&mut children.set);
         self.apply(&children.config).await?;
+        self.mark_claims(snapshot).await?;
         self.apply_set(&children.set, snapshot).await?;
-        Ok((children, hold))
+        Ok((children, hold, update))
     }
 
     /// Checks that the Secrets and ConfigMaps of the pods exist, so that no pod is replaced by one
@@ -120,22 +124,6 @@ impl Reconciler<'_> {
         } else {
             Wait::Scaling.because(format!("scaling from {from} to {to} pods"))
         })
-    }
-
-    /// Deletes stuck pods that have an outdated template. A rolling update would wait for them for
-    /// ever. Pods below `partition` would only get the same template again.
-    pub(super) async fn restart_stuck_pods(
-        &self,
-        snapshot: &Snapshot,
-        partition: i32,
-    ) -> Result<(), Blocker> {
-        let stuck = snapshot
-            .outdated_pods()
-            .find(|(ordinal, pod)| **ordinal >= partition && pod.stuck.is_some());
-        let Some((ordinal, pod)) = stuck else { return Ok(()) };
-        let name = self.names.pod(*ordinal);
-        self.delete::<Pod>(&name, pod.uid.clone()).await?;
-        Err(Wait::Updating.because(format!("restarting {name} with the current template")))
     }
 
     /// Stops the pods of a deleted resource. A running member would recreate its subscriptions.

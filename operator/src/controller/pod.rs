@@ -35,10 +35,14 @@ pub(super) struct PodState {
     pub(super) settings: Option<SettingsVersion>,
     pub(super) is_running: bool,
     pub(super) is_ready: bool,
+    /// How long it has been ready without a break; zero if it isn't ready.
+    pub(super) ready_for: SignedDuration,
     /// `None` unless the pod was told to stop.
     pub(super) termination: Option<Termination>,
     /// True if the pod has the annotation `kapacitor.dev/replace`.
     pub(super) replace: bool,
+    /// True if the pod has the annotation `kapacitor.dev/update-now`.
+    pub(super) update_now: bool,
     /// The reason why the pod will not become ready without help.
     pub(super) stuck: Option<String>,
 }
@@ -64,7 +68,9 @@ impl Termination {
 impl PodState {
     pub(super) fn from_pod(pod: &Pod, now: Timestamp) -> Self {
         let is_terminating = pod.metadata.deletion_timestamp.is_some();
-        let is_ready = condition(pod, "Ready").is_some_and(|ready| ready.status == "True");
+        let ready = condition(pod, "Ready").filter(|ready| ready.status == "True");
+        let is_ready = ready.is_some();
+        let ready_since = ready.and_then(|ready| ready.last_transition_time.as_ref());
         let container = containers(pod).find(|container| container.name == CONTAINER);
         let spec = pod
             .spec
@@ -82,8 +88,10 @@ impl PodState {
                 .and_then(|container| container.state.as_ref()?.running.as_ref())
                 .is_some(),
             is_ready: is_ready && !is_terminating,
+            ready_for: ready_since.map_or_default(|since| now.duration_since(since.0)),
             termination: Termination::from_pod(pod, now),
             replace: name::is_set(pod, name::REPLACE),
+            update_now: name::is_set(pod, name::UPDATE_NOW),
             stuck: if is_ready || is_terminating { None } else { why_stuck(pod, now) },
         }
     }

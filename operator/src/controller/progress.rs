@@ -37,9 +37,15 @@ impl Snapshot {
             let message = format!("waiting for {} to hand over its pending alerts", pod(&ordinal));
             return Err(Wait::Scaling.because(message));
         }
+        self.check_can_hand_over()?;
         let waiting = (0..self.replicas).rev().find(|ordinal| !self.is_in_sync(*ordinal));
         let waiting = waiting
             .map(|ordinal| format!("waiting for {}: {}", pod(&ordinal), self.obstacle(ordinal)));
+        if let Some(ordinal) = self.last_to_hand_over() {
+            let leaving =
+                || format!("waiting for {} to sync and hand over its data", pod(&ordinal));
+            return Err(Wait::Scaling.because(waiting.unwrap_or_else(leaving)));
+        }
         if let Some((ordinal, _)) = self.pods.range(self.replicas..).next_back() {
             let stopping = || format!("waiting for {} to stop", pod(ordinal));
             return Err(Wait::Scaling.because(waiting.unwrap_or_else(stopping)));
@@ -71,6 +77,10 @@ impl Snapshot {
             "node {node} has not confirmed that pod {name} has stopped. If the node is \
              permanently gone, run `kubectl delete node {node}`"
         );
+        if self.replicas > 0 && ordinal >= self.replicas && self.holds_data(ordinal) {
+            let advice = self.how_to_give_up(ordinal);
+            return format!("{message}. The member has yet to hand over. {advice}");
+        }
         if ordinal >= self.replicas {
             return message;
         }
@@ -115,17 +125,22 @@ impl Snapshot {
         }
     }
 
-    /// The pods that Kubernetes has yet to update.
+    /// The pods that have yet to be updated. A user's request counts even if there is no change, so
+    /// that it doesn't linger until the next one.
     pub(super) fn outdated_pods(&self) -> impl Iterator<Item = (&i32, &PodState)> {
+        let updated = self.pods.range(self.partition..);
+        updated.filter(|(_, pod)| pod.update_now || !self.has_current_template(pod))
+    }
+
+    /// True unless the status of the StatefulSet names another revision than the pod's.
+    pub(super) fn has_current_template(&self, pod: &PodState) -> bool {
         let latest =
             self.set.as_ref().and_then(|set| set.status.as_ref()?.update_revision.as_ref());
-        let is_observed = self.is_observed();
-        let updated = self.pods.range(self.partition..);
-        updated.filter(move |(_, pod)| is_observed && pod.revision.as_ref() != latest)
+        latest.is_none() || pod.revision.as_ref() == latest
     }
 
     /// True if the status of the StatefulSet describes its present spec.
-    fn is_observed(&self) -> bool {
+    pub(super) fn is_observed(&self) -> bool {
         self.set.as_ref().is_some_and(|set| {
             set.status.as_ref().and_then(|status| status.observed_generation)
                 == set.metadata.generation
@@ -133,7 +148,7 @@ impl Snapshot {
     }
 
     /// The reason why a member is not in sync.
-    fn obstacle(&self, ordinal: i32) -> &str {
+    pub(super) fn obstacle(&self, ordinal: i32) -> &str {
         match (self.pods.get(&ordinal), self.errors.get(&ordinal)) {
             (None, _) => "the pod does not exist",
             (Some(pod), _) if pod.is_terminating() => "the pod is stopping",

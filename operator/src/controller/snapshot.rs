@@ -1,5 +1,5 @@
-//! The live state of a cluster at the start of a reconcile: its StatefulSet, its pods, and the
-//! responses of its members.
+//! The live state of a cluster at the start of a reconcile: its StatefulSet, pods and volume
+//! claims, and the responses of its members.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -16,6 +16,7 @@ use kube::ResourceExt as _;
 use kube::api::ListParams;
 
 use super::pod::PodState;
+use super::volumes::{self, Claim};
 use crate::admin_key::AdminKey;
 use crate::context::Context;
 use crate::crd::KapacitorCluster;
@@ -33,6 +34,8 @@ pub(super) struct Snapshot {
     pub(super) partition: i32,
     pub(super) set: Option<Box<StatefulSet>>,
     pub(super) pods: BTreeMap<i32, PodState>,
+    /// The volume claims, except those that are being deleted.
+    pub(super) claims: BTreeMap<i32, Claim>,
     /// The members that responded.
     pub(super) members: BTreeMap<i32, Member>,
     /// The errors of running members that did not respond.
@@ -51,10 +54,14 @@ pub(super) struct Member {
     pub(super) is_initialized: bool,
     pub(super) is_ready: bool,
     pub(super) version: String,
+    /// The address by which problems name it.
+    pub(super) api_address: String,
     /// Its member list, as ordinals and IDs. Members outside the StatefulSet are left out.
     pub(super) list: BTreeSet<(i32, MemberId)>,
     /// The ordinals of the members in its list that it does not see as alive.
     pub(super) unreachable: BTreeSet<i32>,
+    /// The ordinals of the live members whose data it has copied.
+    pub(super) synced: BTreeSet<i32>,
 }
 
 impl Snapshot {
@@ -82,6 +89,7 @@ impl Snapshot {
                 .iter()
                 .map(|(ordinal, pod)| (*ordinal, PodState::from_pod(pod, now)))
                 .collect(),
+            claims: volumes::read_claims(context, &names).await?,
             names: names.clone(),
             ..Self::default()
         };
@@ -171,6 +179,11 @@ async fn ask(
         .iter()
         .filter_map(|member| Some((names.ordinal_at(&member.rpc_address)?, member.id)));
     let down = view.members.iter().filter(|member| member.status != Status::Alive);
+    let synced = view
+        .members
+        .iter()
+        .filter(|member| member.status == Status::Alive && member.digest_equal == Some(true));
+    let own = view.members.iter().find(|listed| listed.id == view.member_id);
     let member = Member {
         id: view.member_id,
         cluster_id: view.cluster_id.to_string(),
@@ -178,10 +191,11 @@ async fn ask(
         is_ready: view.ready,
         list: list.collect(),
         unreachable: down.filter_map(|member| names.ordinal_at(&member.rpc_address)).collect(),
+        synced: synced.filter_map(|member| names.ordinal_at(&member.rpc_address)).collect(),
         version: view.version,
+        api_address: own.map_or_default(|own| own.api_address.clone()),
     };
     // A cached DNS record can point to an address that another pod has by now.
-    let own = view.members.iter().find(|listed| listed.id == member.id);
     let is_expected = own.is_none_or(|own| names.ordinal_at(&own.rpc_address) == Some(ordinal));
     anyhow::ensure!(is_expected, "a different member is responding at its address");
     Ok((api, member))

@@ -44,7 +44,7 @@ impl Snapshot {
             return None;
         }
 
-        let mut ordinals = (0..self.replicas.min(self.size())).rev();
+        let mut ordinals = (0..self.next_size().min(self.size())).rev();
         if let Some(ordinal) = ordinals.clone().find(|ordinal| !self.pods.contains_key(ordinal)) {
             return Some(Suspect::Missing(ordinal));
         }
@@ -92,11 +92,7 @@ impl Snapshot {
             Suspect::Starting(ordinal) => ("pod", ordinal),
         };
         let pod = self.names.pod(ordinal);
-        let message = format!("{blocker}; last warning about {subject} {pod}: {error}");
-        match blocker {
-            Blocker::Waiting(wait, _) => wait.because(message),
-            Blocker::Failed(failure, _) => failure.because(message),
-        }
+        blocker.followed_by(&format!("last warning about {subject} {pod}: {error}"))
     }
 }
 

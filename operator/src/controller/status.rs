@@ -14,6 +14,7 @@ use super::snapshot::Snapshot;
 use super::subscriptions::Subscriptions;
 use crate::context::{MANAGER, shorten};
 use crate::crd::{KapacitorCluster, KapacitorClusterStatus, MemberState, MemberStatus};
+use crate::decoded::Decoded;
 use crate::reason::{Blocker, Failure, Outcome, Phase, Wait, failed_to};
 
 /// Problems that the condition `ProblemFree` lists.
@@ -30,6 +31,21 @@ impl Reconciler<'_> {
         subscriptions: Subscriptions,
     ) -> Result<(), Blocker> {
         let status = next(&self.cluster, snapshot, outcome, subscriptions, Timestamp::now());
+        self.save_status(status).await
+    }
+
+    /// Reports a spec that can't be decoded. The rest of the status stays as it is.
+    pub(super) async fn report_undecodable(&self, error: String) -> Result<(), Blocker> {
+        let outcome = Failure::InvalidSpec.because(error).into();
+        let changed = phase_conditions(&self.cluster, &outcome, Timestamp::now());
+        let mut status = self.cluster.status.clone().unwrap_or_default();
+        status.observed_generation = self.cluster.metadata.generation;
+        status.conditions.retain(|old| changed.iter().all(|new| new.type_ != old.type_));
+        status.conditions.splice(..0, changed);
+        self.save_status(status).await
+    }
+
+    async fn save_status(&self, status: KapacitorClusterStatus) -> Result<(), Blocker> {
         let old = self.cluster.status.clone().unwrap_or_default();
         if status == old {
             return Ok(());
@@ -40,7 +56,7 @@ impl Reconciler<'_> {
             "metadata": {"resourceVersion": self.cluster.resource_version()},
             "status": status,
         });
-        let api = self.context.api::<KapacitorCluster>(&self.names.namespace);
+        let api = self.context.api::<Decoded<KapacitorCluster>>(&self.names.namespace);
         let params = PatchParams::apply(MANAGER).force();
         let written = api.patch_status(&self.names.cluster, &params, &Patch::Apply(patch)).await;
         written.map_err(failed_to("write the status"))?;
@@ -62,28 +78,7 @@ pub(super) fn next(
     let Subscriptions { members, influxdbs, reached, failures } = subscriptions;
     let old = cluster.status.clone().unwrap_or_default();
 
-    let condition = |type_: &str, value: Option<bool>, reason: &str, message: &str| {
-        let status = value.map_or("Unknown", |value| if value { "True" } else { "False" });
-        // By the conventions of Kubernetes, the time of a transition changes only with the status.
-        let unchanged = find(&old, type_).filter(|old| old.status == status);
-        Condition {
-            type_: type_.to_owned(),
-            status: status.to_owned(),
-            reason: reason.to_owned(),
-            message: shorten(message, MAX_MESSAGE),
-            observed_generation: cluster.metadata.generation,
-            last_transition_time: unchanged
-                .map_or(Time(now), |old| old.last_transition_time.clone()),
-        }
-    };
-
-    let phase = outcome.reason.phase();
-    let reason = outcome.reason.to_string();
-    let phase_condition = |type_, wanted| {
-        let message = if phase == wanted { &*outcome.message } else { "" };
-        condition(type_, Some(phase == wanted), &reason, message)
-    };
-    let is_ready = (phase != Phase::Paused).then_some(phase == Phase::Ready);
+    let condition = condition_builder(cluster, now);
     let is_available = members.iter().any(|member| member.state == MemberState::InSync);
     let available = if is_available { "MemberInSync" } else { "NoMemberInSync" };
     let problem_free = match snapshot.problems.as_deref() {
@@ -99,27 +94,22 @@ pub(super) fn next(
             condition("ProblemFree", Some(false), "Problems", &describe(problems, old))
         }
     };
-    let conditions = vec![
-        condition("Ready", is_ready, &reason, &outcome.message),
-        phase_condition("Reconciling", Phase::Reconciling),
-        phase_condition("Stalled", Phase::Stalled),
+    let mut conditions = Vec::from(phase_conditions(cluster, outcome, now));
+    conditions.extend([
         condition("Available", Some(is_available), available, ""),
         problem_free,
         match failures.first().map(|failure| &*failure.message) {
             None => condition("SubscriptionsClean", Some(true), "NoneLeft", ""),
             Some(error) => condition("SubscriptionsClean", Some(false), "CleanupFailed", error),
         },
-    ];
+    ]);
 
     let ready_replicas = snapshot.pods.values().filter(|pod| pod.is_ready).count() as i32;
     let versions = snapshot.members.values().map(|member| &member.version);
     let images = snapshot.pods.values().filter_map(|pod| pod.image.as_ref());
     KapacitorClusterStatus {
         observed_generation: cluster.metadata.generation,
-        cluster_id: snapshot
-            .contact()
-            .map(|(_, contact)| contact.cluster_id.clone())
-            .or(old.cluster_id),
+        cluster_id: cluster_id(snapshot, old.cluster_id),
         replicas: snapshot.pods.len() as i32,
         ready_replicas,
         ready: format!("{ready_replicas}/{}", snapshot.replicas),
@@ -134,8 +124,64 @@ pub(super) fn next(
     }
 }
 
-/// A headline with the count and the first subjects, then their texts. Texts contain counters and
-/// last errors, so the `old` message is kept as long as the headline is the same.
+/// Builds the conditions of a cluster from their type, value, reason and message.
+fn condition_builder(
+    cluster: &KapacitorCluster,
+    now: Timestamp,
+) -> impl Fn(&str, Option<bool>, &str, &str) -> Condition {
+    move |type_, value, reason, message| {
+        let status = value.map_or("Unknown", |value| if value { "True" } else { "False" });
+        // By the conventions of Kubernetes, the time of a transition changes only with the status.
+        let old = cluster.status.as_ref().and_then(|old| find(old, type_));
+        let unchanged = old.filter(|old| old.status == status);
+        Condition {
+            type_: type_.to_owned(),
+            status: status.to_owned(),
+            reason: reason.to_owned(),
+            message: shorten(message, MAX_MESSAGE),
+            observed_generation: cluster.metadata.generation,
+            last_transition_time: unchanged
+                .map_or(Time(now), |old| old.last_transition_time.clone()),
+        }
+    }
+}
+
+/// `Ready`, `Reconciling` and `Stalled`.
+fn phase_conditions(
+    cluster: &KapacitorCluster,
+    outcome: &Outcome,
+    now: Timestamp,
+) -> [Condition; 3] {
+    let condition = condition_builder(cluster, now);
+    let phase = outcome.reason.phase();
+    let reason = outcome.reason.to_string();
+    let phase_condition = |type_, wanted| {
+        let message = if phase == wanted { &*outcome.message } else { "" };
+        condition(type_, Some(phase == wanted), &reason, message)
+    };
+    let is_ready = (phase != Phase::Paused).then_some(phase == Phase::Ready);
+    [
+        condition("Ready", is_ready, &reason, &outcome.message),
+        phase_condition("Reconciling", Phase::Reconciling),
+        phase_condition("Stalled", Phase::Stalled),
+    ]
+}
+
+/// The cluster ID changes only once all members agree on the new one. A first member with an empty
+/// volume has an ID of its own until the others have started.
+fn cluster_id(snapshot: &Snapshot, old: Option<String>) -> Option<String> {
+    let Some((_, contact)) = snapshot.contact().filter(|_| snapshot.replicas > 0) else {
+        return old;
+    };
+    let is_agreed = (0..snapshot.next_size()).all(|ordinal| {
+        snapshot.members.get(&ordinal).is_some_and(|member| member.cluster_id == contact.cluster_id)
+    });
+    let is_first = old.is_none() && contact.is_initialized;
+    if is_agreed || is_first { Some(contact.cluster_id.clone()) } else { old }
+}
+
+/// A headline with the count and the first subjects, then their texts and remedies. Texts contain
+/// counters and last errors, so the `old` message is kept as long as the headline is the same.
 fn describe(problems: &[Problem], old: &str) -> String {
     let shown = &problems[..problems.len().min(SHOWN_PROBLEMS)];
     let line = |text: &str| shorten(&text.replace('\n', " "), MAX_PROBLEM);
@@ -148,7 +194,11 @@ fn describe(problems: &[Problem], old: &str) -> String {
     if old.lines().next() == Some(&headline) {
         return old.to_owned();
     }
-    shown.iter().fold(headline, |message, problem| format!("{message}\n{}", line(&problem.text)))
+    let details = shown.iter().map(|problem| match &*problem.remedy {
+        "" => line(&problem.text),
+        remedy => format!("{}; {}", line(&problem.text), line(remedy)),
+    });
+    details.fold(headline, |message, detail| format!("{message}\n{detail}"))
 }
 
 /// Type, reason and note of the events for a change of the status.

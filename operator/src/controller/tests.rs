@@ -2,7 +2,9 @@
 //! requests.
 
 mod canary;
+mod model;
 mod stall;
+mod update;
 
 use std::time::Duration;
 
@@ -13,6 +15,7 @@ use k8s_openapi::jiff::{SignedDuration, Timestamp};
 use super::membership::Change;
 use super::pod::{PodState, Termination};
 use super::snapshot::Member;
+use super::volumes::Claim;
 use super::*;
 use crate::crd::{KapacitorClusterSpec, KapacitorClusterStatus, MemberState};
 
@@ -24,9 +27,12 @@ fn id(n: i32) -> MemberId {
 fn cluster(size: i32, replicas: i32) -> Snapshot {
     let set = json!({"metadata": {"generation": 1},
         "spec": {"replicas": size, "selector": {}, "template": {}},
-        "status": {"replicas": size, "observedGeneration": 1, "updateRevision": "new"}});
+        "status": {"replicas": size, "observedGeneration": 1, "currentRevision": "new",
+            "updateRevision": "new"}});
     let revision = Some("new".to_owned());
-    let pod = PodState { revision, is_running: true, is_ready: true, ..PodState::default() };
+    let ready_for = SignedDuration::from_hours(1);
+    let pod =
+        PodState { revision, is_running: true, is_ready: true, ready_for, ..PodState::default() };
     let member = |n| Member {
         id: id(n),
         cluster_id: "main".to_owned(),
@@ -35,12 +41,15 @@ fn cluster(size: i32, replicas: i32) -> Snapshot {
         version: "1".to_owned(),
         list: (0..size).map(|n| (n, id(n))).collect(),
         unreachable: [].into(),
+        synced: (0..size).collect(),
+        api_address: String::new(),
     };
     Snapshot {
         names: Names { cluster: "demo".to_owned(), ..Names::default() },
         replicas,
         set: Some(serde_json::from_value(set).expect("a StatefulSet")),
         pods: (0..size).map(|n| (n, pod.clone())).collect(),
+        claims: (0..size).map(|n| (n, Claim::default())).collect(),
         members: (0..size).map(|n| (n, member(n))).collect(),
         problems: Some(Vec::new()),
         ..Snapshot::default()
@@ -68,6 +77,18 @@ impl Snapshot {
         member.list = [(ordinal, id(new_id))].into();
         member.cluster_id = format!("alone-{ordinal}");
         member.is_initialized = false;
+        self
+    }
+
+    /// The member in this pod has left the cluster, and its claim records the handover.
+    fn handed_over(self, ordinal: i32) -> Self {
+        let mut snapshot = self.alone(ordinal, ordinal);
+        snapshot.members.get_mut(&ordinal).expect("a member").is_ready = false;
+        snapshot.with_claim(ordinal, |claim| claim.marks.has_handed_over = true)
+    }
+
+    fn with_claim(mut self, ordinal: i32, change: impl FnOnce(&mut Claim)) -> Self {
+        change(self.claims.entry(ordinal).or_default());
         self
     }
 
@@ -101,15 +122,28 @@ impl Snapshot {
 fn a_member_is_removed_before_its_pod() {
     let mut handing_over = cluster(5, 3).alone(4, 4);
     handing_over.members.get_mut(&4).expect("a member").cluster_id = "main".to_owned();
+    let dead = || cluster(3, 2).silent(&[2]);
+    let given_up = |claim: &mut Claim| claim.marks.is_given_up = true;
+    let mut unsynced = cluster(3, 2);
+    unsynced.members.get_mut(&0).expect("a member").synced.remove(&2);
     for (case, snapshot, change, size) in [
         ("at rest", cluster(3, 3), None, 3),
         ("scale up", cluster(3, 5), None, 5),
         ("stop", cluster(3, 0), None, 0),
         ("highest first", cluster(5, 3), Some(Change::Remove(4, id(4))), 5),
         ("it still holds alerts", handing_over, None, 5),
-        ("then its pod", cluster(5, 3).alone(4, 4), Some(Change::Remove(3, id(3))), 4),
-        ("the last pod", cluster(4, 3).alone(3, 3), None, 3),
-        ("a dead member", cluster(3, 2).silent(&[2]), Some(Change::Remove(2, id(2))), 3),
+        ("then its pod", cluster(5, 3).handed_over(4), Some(Change::Remove(3, id(3))), 4),
+        ("the last pod", cluster(4, 3).handed_over(3), None, 3),
+        ("a dead member", dead(), None, 3),
+        ("it is given up", dead().with_claim(2, given_up), Some(Change::Remove(2, id(2))), 3),
+        ("it isn't synced yet", unsynced, None, 3),
+        ("a claim without a pod", cluster(1, 1).with_claim(2, |_| ()), None, 3),
+        (
+            "it never had a volume",
+            cluster(1, 1).with_claim(2, |claim| claim.is_empty = true),
+            None,
+            1,
+        ),
         ("no member that stays responds", cluster(3, 1).silent(&[0]), None, 3),
         ("no member responds", cluster(3, 1).silent(&[0, 1, 2]), None, 3),
         ("removed, but needed again", cluster(3, 3).alone(2, 2), Some(Change::Add(2)), 3),
@@ -117,6 +151,28 @@ fn a_member_is_removed_before_its_pod() {
         ("it joins before others leave", cluster(3, 1).alone(0, 9), Some(Change::Add(0)), 3),
     ] {
         assert_eq!((snapshot.next_change(), snapshot.next_size()), (change, size), "{case}");
+    }
+}
+
+#[test]
+fn a_member_that_cannot_hand_over_stalls_scaling_and_keeps_its_claim() {
+    let stuck = |pod: &mut PodState| pod.stuck = Some("not scheduled".to_owned());
+    let mut foreign = cluster(3, 2).alone(2, 2);
+    foreign.members.get_mut(&2).expect("a member").is_initialized = true;
+    for (snapshot, reason) in [
+        (cluster(2, 2).with_claim(2, |_| ()), Reason::Waiting(Wait::Scaling)),
+        (cluster(3, 2).silent(&[2]).with_pod(2, stuck), Reason::Failed(Failure::MembershipBlocked)),
+        (
+            cluster(3, 2).silent(&[2]).with_pod(2, stopping_for(100)),
+            Reason::Failed(Failure::PodStuck),
+        ),
+        (foreign, Reason::Failed(Failure::MembershipBlocked)),
+    ] {
+        let outcome = snapshot.outcome();
+        assert_eq!(outcome.reason, reason, "{outcome:?}");
+        let command = "annotate pvc data-demo-2 kapacitor.dev/give-up=true";
+        assert!(outcome.message.contains(command), "{outcome:?}");
+        assert_eq!((snapshot.next_size(), snapshot.unused_claims().count()), (3, 0), "{outcome:?}");
     }
 }
 
@@ -200,10 +256,11 @@ fn a_member_that_left_is_remembered_for_its_subscriptions() {
     let old = cluster(3, 3).status();
     for (snapshot, expect) in [
         (cluster(3, 2), vec![InSync, InSync, Leaving]),
-        (cluster(3, 2).alone(2, 2), vec![InSync, InSync, Removed]),
+        (cluster(3, 2).handed_over(2), vec![InSync, InSync, Removed]),
         (cluster(2, 2), vec![InSync, InSync, Removed]),
         (cluster(3, 3).alone(2, 9), vec![InSync, InSync, Removed, Joining]),
         (cluster(3, 2).silent(&[0, 1, 2]), vec![Unreachable; 3]),
+        (cluster(3, 1).alone(0, 0).silent(&[1, 2]), vec![InSync, Unreachable, Unreachable]),
         (cluster(0, 0), vec![Unreachable; 3]),
     ] {
         let members = snapshot.member_statuses(&old.members);
@@ -215,7 +272,7 @@ fn a_member_that_left_is_remembered_for_its_subscriptions() {
 fn removing_a_member_publishes_one_event() {
     let mut old = cluster(3, 3).status();
     let mut reasons = Vec::new();
-    for snapshot in [cluster(3, 2), cluster(3, 2).alone(2, 2), cluster(2, 2)] {
+    for snapshot in [cluster(3, 2), cluster(3, 2).handed_over(2), cluster(2, 2)] {
         let new = snapshot.status_after(&old, 1);
         reasons.extend(status::events(&old, &new).into_iter().map(|(_, reason, _)| reason));
         old = new;
@@ -233,6 +290,9 @@ fn a_new_cluster_id_raises_a_warning_that_mentions_backups() {
     for (case, snapshot, expect) in [
         ("the first start", &cluster(3, 3), 0),
         ("one volume is lost", &cluster(3, 3).alone(0, 9), 0),
+        ("it starts before the others", &cluster(3, 3).alone(0, 9).silent(&[1, 2]), 0),
+        ("it is the only one that stays", &cluster(3, 1).alone(0, 9).silent(&[1, 2]), 0),
+        ("the others have started", &cluster(3, 3), 0),
         ("no member responds", &cluster(3, 3).silent(&[0, 1, 2]), 0),
         ("all volumes are lost", &recreated, 1),
         ("at rest again", &recreated, 0),
@@ -259,7 +319,7 @@ fn a_rolling_update_has_one_event_at_its_start_and_one_at_its_end() {
         ("it is in sync", cluster(3, 3), Some("UpdateFinished")),
         ("at rest again", cluster(3, 3), None),
     ] {
-        let event = rolling_update::next_event(&mut announced, &snapshot);
+        let event = update_events::next_event(&mut announced, &snapshot);
         assert_eq!(event.map(|(reason, _)| reason), expect, "{case}");
     }
 }

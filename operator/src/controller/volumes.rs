@@ -4,6 +4,7 @@
 //! The StatefulSet's `whenScaled: Delete` is not used, since stopping the cluster would then delete
 //! all volumes.
 
+use std::collections::BTreeMap;
 use std::ops::Range;
 
 use k8s_openapi::api::apps::v1::StatefulSet;
@@ -13,34 +14,73 @@ use kube::api::{DeleteParams, ListParams, Preconditions};
 use serde_json::json;
 
 use super::Reconciler;
+use super::hand_over::Marks;
 use super::objects::name_taken;
 use super::snapshot::Snapshot;
-use crate::crd::ClaimPolicy;
+use crate::context::Context;
+use crate::crd::{ClaimPolicy, MAX_REPLICAS};
+use crate::name::{self, Names};
+use crate::quantity;
 use crate::reason::{Blocker, Failure, Wait, failed_to};
-use crate::{name, quantity};
+
+/// The facts about a volume claim that the controller uses.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Claim {
+    pub(super) uid: Option<String>,
+    pub(super) resource_version: Option<String>,
+    /// True if it has never had a volume, and refers to no data.
+    pub(super) is_empty: bool,
+    pub(super) marks: Marks,
+    pub(super) requested_bytes: Option<u64>,
+    /// `None` until the claim is bound.
+    pub(super) capacity_bytes: Option<u64>,
+}
+
+/// The claims of a cluster by the ordinal of their pod, except those that are being deleted.
+pub(super) async fn read_claims(
+    context: &Context,
+    names: &Names,
+) -> Result<BTreeMap<i32, Claim>, Blocker> {
+    let api = context.api::<PersistentVolumeClaim>(&names.namespace);
+    let claims = api.list(&ListParams::default().labels(&names.selector_text())).await;
+    let claims = claims.map_err(failed_to("list volume claims"))?;
+    let present = claims.iter().filter(|claim| claim.metadata.deletion_timestamp.is_none());
+    let by_ordinal = present.filter_map(|claim| {
+        let ordinal = names.ordinal(claim.name_any().strip_prefix("data-")?)?;
+        let facts = Claim {
+            uid: claim.uid(),
+            resource_version: claim.resource_version(),
+            is_empty: is_empty(claim),
+            marks: Marks {
+                has_handed_over: name::is_set(claim, name::HANDED_OVER),
+                is_given_up: name::is_set(claim, name::GIVE_UP),
+            },
+            requested_bytes: requested(claim),
+            capacity_bytes: capacity(claim),
+        };
+        (ordinal < MAX_REPLICAS).then_some((ordinal, facts))
+    });
+    Ok(by_ordinal.collect())
+}
 
 impl Reconciler<'_> {
-    /// Runs only when exactly the desired members are in sync, so claims with higher ordinals are
-    /// unused.
+    /// Deletes unused claims, and expands those in use. Runs only when the members are in sync.
     pub(super) async fn reconcile_claims(&self, snapshot: &Snapshot) -> Result<(), Blocker> {
         let storage = &self.cluster.spec.storage;
-        let size = quantity::bytes(&storage.size);
-        let api = self.context.api::<PersistentVolumeClaim>(&self.names.namespace);
-        let claims = api.list(&ListParams::default().labels(&self.names.selector_text())).await;
-        let mut result = Ok(());
-        for claim in claims.map_err(failed_to("list volume claims"))? {
-            let name = claim.name_any();
-            let ordinal = name.strip_prefix("data-").and_then(|pod| self.names.ordinal(pod));
-            let Some(ordinal) = ordinal else { continue };
-            if claim.metadata.deletion_timestamp.is_some() {
-                continue;
+        if storage.when_scaled == ClaimPolicy::Delete {
+            for ordinal in snapshot.unused_claims() {
+                let Claim { uid, resource_version, .. } = snapshot.claims[&ordinal].clone();
+                self.delete_claim(ordinal, Preconditions { resource_version, uid }).await?;
             }
-            if snapshot.replicas > 0 && ordinal >= snapshot.replicas {
-                if storage.when_scaled == ClaimPolicy::Delete {
-                    self.delete::<PersistentVolumeClaim>(&name, claim.uid()).await?;
-                }
-            } else if capacity(&claim).is_some_and(|capacity| Some(capacity) < size) {
-                if requested(&claim) < size {
+        }
+
+        let size = quantity::bytes(&storage.size);
+        let in_use = if snapshot.replicas == 0 { MAX_REPLICAS } else { snapshot.replicas };
+        let mut result = Ok(());
+        for (ordinal, claim) in snapshot.claims.range(..in_use) {
+            if claim.capacity_bytes.is_some_and(|capacity| Some(capacity) < size) {
+                let name = self.names.claim(*ordinal);
+                if claim.requested_bytes < size {
                     result = result.and(self.expand(&name).await);
                 }
                 let message = format!("expanding volume claim {name} to {}", storage.size);
@@ -48,6 +88,16 @@ impl Reconciler<'_> {
             }
         }
         result
+    }
+
+    /// Fails if the claim has changed since it was read, for example because it has been bound.
+    async fn delete_claim(&self, ordinal: i32, unchanged: Preconditions) -> Result<(), Blocker> {
+        let name = self.names.claim(ordinal);
+        let api = self.context.api::<PersistentVolumeClaim>(&self.names.namespace);
+        match api.delete(&name, &DeleteParams::default().preconditions(unchanged)).await {
+            Err(kube::Error::Api(status)) if status.is_not_found() => Ok(()),
+            result => result.map(drop).map_err(failed_to(format!("delete volume claim {name}"))),
+        }
     }
 
     async fn expand(&self, name: &str) -> Result<(), Blocker> {
@@ -67,7 +117,6 @@ impl Reconciler<'_> {
     /// must be up to date: it creates both again.
     pub(super) async fn replace_waiting_claims(&self, snapshot: &Snapshot) -> Result<(), Blocker> {
         let class = self.cluster.spec.storage.storage_class_name.as_deref();
-        let api = self.context.api::<PersistentVolumeClaim>(&self.names.namespace);
         let unscheduled = snapshot.pods.iter().filter(|(_, pod)| pod.node.is_empty());
         let mut result = Ok(());
         for (ordinal, pod) in unscheduled {
@@ -76,12 +125,9 @@ impl Reconciler<'_> {
             let Some(claim) = claim.filter(|claim| waits_for_other_class(claim, class)) else {
                 continue;
             };
-            // The deletion fails if the claim has been bound since it was read.
             let unchanged =
                 Preconditions { uid: claim.uid(), resource_version: claim.resource_version() };
-            let deleted =
-                api.delete(&name, &DeleteParams::default().preconditions(unchanged)).await;
-            deleted.map_err(failed_to(format!("delete volume claim {name}")))?;
+            self.delete_claim(*ordinal, unchanged).await?;
             self.delete::<Pod>(&self.names.pod(*ordinal), pod.uid.clone()).await?;
             result =
                 Err(Wait::Updating.because("recreating volume claims with the new storage class"));
@@ -117,19 +163,24 @@ pub(super) fn have_same_template(a: &StatefulSet, b: &StatefulSet) -> bool {
     a == b
 }
 
-/// True if a claim has never had a volume, refers to no data, and was made for another class than
-/// `class`. `None` is the default class.
+/// True if a claim is empty, and was made for another class than `class`. `None` is the default
+/// class.
 fn waits_for_other_class(claim: &PersistentVolumeClaim, class: Option<&str>) -> bool {
+    let fits = specified_class(claim) == class || class.is_some() && class_of(claim) == class;
+    is_empty(claim) && !fits
+}
+
+/// See [`Claim::is_empty`].
+fn is_empty(claim: &PersistentVolumeClaim) -> bool {
     let phase = claim.status.as_ref().and_then(|status| status.phase.as_deref());
     // A claim keeps the name of its volume for ever, even if the volume is lost.
-    let is_empty = claim.spec.as_ref().is_some_and(|spec| {
-        spec.volume_name.as_deref().is_none_or(str::is_empty)
-            && spec.data_source.is_none()
-            && spec.data_source_ref.is_none()
-            && spec.selector.is_none()
-    });
-    let fits = specified_class(claim) == class || class.is_some() && class_of(claim) == class;
-    phase == Some("Pending") && is_empty && !fits
+    phase == Some("Pending")
+        && claim.spec.as_ref().is_some_and(|spec| {
+            spec.volume_name.as_deref().is_none_or(str::is_empty)
+                && spec.data_source.is_none()
+                && spec.data_source_ref.is_none()
+                && spec.selector.is_none()
+        })
 }
 
 fn class_of(claim: &PersistentVolumeClaim) -> Option<&str> {

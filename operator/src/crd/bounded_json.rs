@@ -17,7 +17,7 @@ const MAX_DEPTH: usize = 32;
 /// unambiguous.
 pub const TOO_LARGE: Value = Value::Bool(false);
 
-/// Reads any JSON, or [`TOO_LARGE`]. An error would stop the watch of all resources.
+/// Reads any JSON, or [`TOO_LARGE`]. An error would hide the rest of the spec.
 pub(crate) fn value<'de, D: Deserializer<'de>>(from: D) -> Result<Value, D::Error> {
     let mut left = MAX_VALUES;
     let read = Bounded { left: &mut left, depth: 0 }.deserialize(from)?;

@@ -122,6 +122,16 @@ pub enum ClaimPolicy {
     Retain,
 }
 
+/// Whether members may share a node.
+#[derive(JsonSchema, Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum AntiAffinity {
+    /// Members are spread over the nodes where possible.
+    #[default]
+    Preferred,
+    /// Two members never run on the same node.
+    Required,
+}
+
 /// Overrides for the pods that the operator creates.
 #[derive(KubeSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct PodTemplate {
@@ -153,8 +163,8 @@ pub struct PodTemplateMetadata {
     pub annotations: BTreeMap<String, String>,
 }
 
-/// Rolling updates proceed from the highest ordinal to the lowest, and stop if a pod doesn't become
-/// ready.
+/// Pods that are down are updated at once. Working pods are updated one at a time, from the highest
+/// ordinal to the lowest, and only while all other pods are ready.
 #[derive(KubeSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct UpdateStrategy {
@@ -169,7 +179,7 @@ pub struct UpdateStrategy {
 }
 
 impl UpdateStrategy {
-    /// The lowest ordinal that is updated: the partition of the StatefulSet.
+    /// The lowest ordinal that is updated.
     pub fn lowest_updated(&self) -> i32 {
         if self.paused { super::MAX_REPLICAS } else { self.partition.unwrap_or(0) }
     }

@@ -12,7 +12,8 @@ use kube::runtime::watcher::{self, Config, Event, watcher};
 use kube::{Api, Resource, ResourceExt as _};
 use parking_lot::Mutex;
 use serde::de::DeserializeOwned;
-use tokio::sync::watch;
+
+use super::Shared;
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct ObjectKey {
@@ -80,7 +81,7 @@ impl<T> Cache<T> {
         api: Api<K>,
         scope: Option<&'a str>,
         convert: fn(K, Option<&T>) -> Option<T>,
-        changed: &'a watch::Sender<()>,
+        shared: &'a Shared,
     ) -> impl Future<Output = ()> + 'a
     where
         K: Resource + Clone + DeserializeOwned + Debug + Send + 'static,
@@ -118,7 +119,7 @@ impl<T> Cache<T> {
                         self.unlisted.lock().remove(&namespace);
                     }
                     Err(error) => {
-                        tracing::warn!(error = connect::causes(&error), "watch failed");
+                        shared.context.watch_failed("definitions", &error);
                         // One namespace must not hold up the others.
                         match self.unlisted.lock().get_mut(&namespace) {
                             Some(list) if scope.is_some() && is_forbidden(&error) => {
@@ -129,7 +130,7 @@ impl<T> Cache<T> {
                     }
                 }
 
-                changed.send_replace(());
+                shared.changed.send_replace(());
             }
         }
     }

@@ -9,8 +9,8 @@ use client::definition::InvalidDefinition;
 use client::handler_resource::{self, SecretKey};
 use engine::Plan;
 use k8s_openapi::jiff::Timestamp;
-use kube::ResourceExt as _;
 use kube::api::ApiResource;
+use kube::{Resource as _, ResourceExt as _};
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -22,6 +22,7 @@ use crate::crd::{
     DefinitionStatus, KapacitorHandlerSpec, KapacitorTaskSpec, KapacitorTemplateSpec, MAX_VALUES,
     SecretKeyRef, TOO_LARGE,
 };
+use crate::decoded::Decoded;
 
 /// Maximum size of a spec as JSON.
 const MAX_BYTES: usize = 128 << 10;
@@ -69,7 +70,7 @@ impl Definition {
     /// Returns `None` if nothing but the status or annotations changed since `old`.
     #[expect(clippy::ref_option, reason = "callers pass the field of a resource")]
     pub(super) fn new<K: Object>(
-        object: &K,
+        object: &Decoded<K>,
         spec: DefinitionSpec,
         status: &Option<DefinitionStatus>,
         old: Option<&Self>,
@@ -91,7 +92,7 @@ impl Definition {
             created: object.creation_timestamp().map(|time| time.0),
             labels: labels.clone(),
             bytes: spec.bytes(),
-            checked: OnceLock::new(),
+            checked: object.error.clone().map_or_default(|error| OnceLock::from(Err(error))),
             spec,
             status: old.map_or_else(stored, |old| old.status.clone()),
         })

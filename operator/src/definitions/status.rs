@@ -21,6 +21,7 @@ use super::selection::Selection;
 use super::{Labels, Shared};
 use crate::context::{Context, shorten};
 use crate::crd::DefinitionStatus;
+use crate::decoded::Decoded;
 use crate::metrics::DefinitionReadiness;
 
 /// The number of statuses that are written before the queue is built again.
@@ -325,7 +326,8 @@ pub(super) fn warning<'a>(
 /// Returns false if the write failed.
 async fn write(context: &Context, definition: &Definition, status: &DefinitionStatus) -> bool {
     let Definition { api, namespace, name, uid, .. } = definition;
-    let objects = Api::<DynamicObject>::namespaced_with(context.client.clone(), namespace, api);
+    let objects =
+        Api::<Decoded<DynamicObject>>::namespaced_with(context.client.clone(), namespace, api);
     // The UID protects a new resource with the same name.
     let patch = Patch::Merge(json!({"metadata": {"uid": uid}, "status": status}));
     match objects.patch_status(name, &PatchParams::default(), &patch).await {

@@ -187,8 +187,8 @@ impl ClusterSync {
             return Ok(false);
         }
 
-        let id = cluster.status.as_ref().and_then(|status| status.cluster_id.as_deref());
-        let client = api.admin(id.context("the cluster has not formed yet")?)?;
+        // The status keeps the previous cluster ID until all members agree on a new one.
+        let client = api.admin(&api.reader()?.cluster().await?.cluster_id.to_string())?;
         tracing::info!(deleted = obsolete.len(), sent = outdated.len(), "updating definitions");
         for keys in obsolete.chunks(BATCH) {
             let changes: Vec<_> = keys.iter().cloned().map(ManagedChange::Delete).collect();

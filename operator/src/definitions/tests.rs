@@ -47,7 +47,7 @@ fn unchecked(lines: &[&str]) -> Vec<Arc<Definition>> {
         let metadata =
             json!({"namespace": namespace, "name": name, "uid": key, "creationTimestamp": created});
         let object = json!({"metadata": metadata, "spec": {}});
-        let object: KapacitorTask = serde_json::from_value(object).expect("a resource");
+        let object: Decoded<KapacitorTask> = serde_json::from_value(object).expect("a resource");
         let spec = spec(kind, if rest == "-" { TASK } else { rest });
         Arc::new(Definition::new(&object, spec, &None, None).expect("new"))
     };

@@ -33,8 +33,10 @@ impl Client {
         Ok(ServiceTest { name, ..result })
     }
 
-    /// Has the member try the address and login of the `[[influxdb]]` with this name.
-    pub async fn test_influxdb(&self, name: &str) -> Result<ServiceTest, Error> {
-        self.post(&["service-tests", "influxdb"], json!({"cluster": name})).await?.decode()
+    /// Has the member try the address and login of the `[[influxdb]]` with this name, and
+    /// read from `database` unless that is empty.
+    pub async fn test_influxdb(&self, name: &str, database: &str) -> Result<ServiceTest, Error> {
+        let options = json!({"cluster": name, "database": database});
+        self.post(&["service-tests", "influxdb"], options).await?.decode()
     }
 }

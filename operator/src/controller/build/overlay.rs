@@ -28,7 +28,7 @@ const OWN_CONTAINER: [(&str, &str); 7] = [
 /// Rejects changes to fields that the operator depends on.
 pub(in super::super) fn refuse(template: &PodTemplate) -> Result<(), String> {
     if template.spec == TOO_LARGE {
-        return Err(format!("spec has more than {MAX_VALUES} values"));
+        return Err(format!("spec is nested too deeply or has more than {MAX_VALUES} values"));
     }
     let metadata = &template.metadata;
     if let Some(label) = OWN_LABELS.iter().find(|label| metadata.labels.contains_key(**label)) {

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use super::super::desired::Desired;
 use super::{environment, mounts, overlay, pod_security};
-use crate::crd::{PodTemplate, PullPolicy};
+use crate::crd::{AntiAffinity, PodTemplate, PullPolicy};
 use crate::name::{GOSSIP_PORT, HTTP_PORT, RPC_PORT};
 use crate::quantity;
 
@@ -34,7 +34,29 @@ pub(super) fn template(desired: &Desired, content: &str) -> Value {
         "spec": pod(desired),
     });
     overlay::lay(&mut template, &desired.spec.pod_template);
+    if desired.spec.anti_affinity == AntiAffinity::Required {
+        require_own_node(&mut template, desired);
+    }
     template
+}
+
+/// Adds to the terms of `spec.podTemplate`, whose list would otherwise replace ours. Fields of the
+/// wrong type are left for [`problem`] to report.
+fn require_own_node(template: &mut Value, desired: &Desired) {
+    let path =
+        ["spec", "affinity", "podAntiAffinity", "requiredDuringSchedulingIgnoredDuringExecution"];
+    let terms = path.into_iter().try_fold(template, |parent, field| {
+        (parent.is_object() || parent.is_null()).then(|| &mut parent[field])
+    });
+    let term = json!({
+        "topologyKey": "kubernetes.io/hostname",
+        "labelSelector": {"matchLabels": desired.names.selector()},
+    });
+    match terms {
+        Some(Value::Array(terms)) => terms.push(term),
+        Some(terms @ Value::Null) => *terms = json!([term]),
+        _ => {}
+    }
 }
 
 /// The mistake in `spec.podTemplate`, if there is one.

@@ -19,7 +19,6 @@ pub(super) fn service_account(desired: &Desired) -> ServiceAccount {
 
 /// `content` is the hash of the configuration; a new one rolls the pods.
 pub(super) fn stateful_set(desired: &Desired, size: i32, content: &str) -> StatefulSet {
-    let partition = desired.spec.update_strategy.lowest_updated();
     let names = &desired.names;
     super::typed(json!({
         "apiVersion": "apps/v1",
@@ -29,7 +28,8 @@ pub(super) fn stateful_set(desired: &Desired, size: i32, content: &str) -> State
             "serviceName": names.headless(),
             "podManagementPolicy": "Parallel",
             "replicas": size,
-            "updateStrategy": {"type": "RollingUpdate", "rollingUpdate": {"partition": partition}},
+            // The operator chooses which pod restarts.
+            "updateStrategy": {"type": "OnDelete"},
             "persistentVolumeClaimRetentionPolicy": {
                 // The operator deletes the claims of removed members; those of stopped members must
                 // stay.

@@ -2,7 +2,7 @@
 
 use k8s_openapi::api::apps::v1::StatefulSet;
 
-use super::super::canary::{Hold, Rollout, SettingsVersion};
+use super::super::canary::{Hold, Rollout};
 use super::super::influxdbs::SETTINGS_PREFIX;
 use super::*;
 
@@ -16,8 +16,8 @@ enum Step {
     /// The canary authenticates with this InfluxDB.
     Authenticates(&'static str),
     Replicas(i32),
-    /// The members above `replicas` have left.
-    Shrunk,
+    /// Members have joined or left, to match `replicas`.
+    Scaled,
     UserPartition(i32),
     /// The pods were created by an operator that didn't annotate them.
     OldOperator,
@@ -50,16 +50,22 @@ impl World {
         Rollout::plan(&self.snapshot, fingerprints, &mut self.reached)
     }
 
-    /// Returns the partition, and updates the pods from there on.
-    fn reconcile(&mut self, step: Step) -> i32 {
+    /// Updates all pods that may be updated. Returns the ordinals of those with the settings.
+    fn reconcile(&mut self, step: Step) -> String {
         let snapshot = &mut self.snapshot;
         match step {
             Step::Other => {}
             Step::Settings(settings) => self.settings = settings,
             Step::Authenticates(settings) => self.reached.extend([fingerprint(settings)]),
             Step::Replicas(replicas) => snapshot.replicas = replicas,
-            Step::Shrunk => {
-                snapshot.members = cluster(snapshot.replicas, snapshot.replicas).members;
+            Step::Scaled => {
+                let mut scaled = cluster(snapshot.replicas, snapshot.replicas);
+                let version = snapshot.pods.values().filter_map(|pod| pod.settings).max();
+                for (ordinal, pod) in &mut scaled.pods {
+                    pod.settings = snapshot.pods.get(ordinal).map_or(version, |old| old.settings);
+                }
+                version.expect("the pods are annotated").mark(scaled.set.as_mut().expect("a set"));
+                *snapshot = scaled;
             }
             Step::UserPartition(partition) => snapshot.partition = partition,
             Step::OldOperator => {
@@ -75,51 +81,57 @@ impl World {
         }
 
         let rollout = self.plan();
-        let partition = rollout.partition(&self.snapshot, &self.reached);
+        let hold = Hold { untested: rollout.untested(&self.reached), ..Hold::default() };
+        let settings = Some(rollout.version);
         let set = self.snapshot.set.get_or_insert_default();
-        rollout.mark(set, partition);
-        let template = &set.spec.as_ref().expect("a spec").template;
-        let version = SettingsVersion::from_metadata(template.metadata.as_ref().expect("marked"));
-        for (_, pod) in self.snapshot.pods.range_mut(partition..) {
-            pod.settings = version;
+        rollout.version.mark(set);
+        set.status.get_or_insert_default().update_revision = Some(rollout.version.to_string());
+        loop {
+            for pod in self.snapshot.pods.values_mut() {
+                pod.revision = pod.settings.map(|version| version.to_string());
+            }
+            let Some(ordinal) = self.snapshot.plan_update(&hold).restarts.pop() else { break };
+            self.snapshot.pods.get_mut(&ordinal).expect("a pod").settings = settings;
         }
-        partition
+        let updated = self.snapshot.pods.iter().filter(|(_, pod)| pod.settings == settings);
+        updated.map(|(ordinal, _)| ordinal.to_string()).collect()
     }
 }
 
 #[test]
 fn changed_settings_stop_at_one_pod_until_it_has_authenticated() {
     use Step::{
-        Authenticates, OldOperator, Other, Replicas, Restarted, SetDeleted, Settings, Shrunk,
+        Authenticates, OldOperator, Other, Replicas, Restarted, Scaled, SetDeleted, Settings,
         UserPartition,
     };
     let typo = Settings(&["typo"]);
     let new = Settings(&["new"]);
     let works = Authenticates("new");
-    type Case<'a> = (&'a str, i32, &'a [(Step, i32)]);
+    let all = "012";
+    type Case<'a> = (&'a str, i32, &'a [(Step, &'a str)]);
     let cases: &[Case<'_>] = &[
-        ("a typo, and an operator restart", 3, &[(typo, 2), (Other, 2)]),
-        ("corrected", 3, &[(typo, 2), (new, 2), (works, 0)]),
-        ("reverted", 3, &[(typo, 2), (Settings(&["old"]), 2), (Authenticates("old"), 0)]),
-        ("the old credentials were revoked", 3, &[(new, 2), (works, 0), (Other, 0)]),
-        ("an unrelated update while InfluxDB is down", 3, &[(Other, 0)]),
-        ("another InfluxDB is down", 3, &[(Settings(&["old", "new"]), 2), (works, 0)]),
-        ("one of two works", 3, &[(Settings(&["typo", "new"]), 2), (works, 2)]),
-        ("removed, then added", 3, &[(Settings(&[]), 0), (Settings(&["old"]), 2)]),
-        ("one member", 1, &[(typo, 0), (new, 0), (works, 0)]),
-        ("a lower partition", 3, &[(UserPartition(1), 1), (new, 2), (works, 1)]),
-        ("a higher partition", 3, &[(UserPartition(9), 9), (new, 9), (UserPartition(0), 2)]),
-        ("scaling up", 3, &[(typo, 2), (Replicas(5), 4), (new, 4), (works, 0)]),
-        ("scaling down", 5, &[(typo, 4), (Replicas(3), 5), (Shrunk, 2)]),
-        ("the StatefulSet is recreated", 3, &[(typo, 2), (SetDeleted, 2)]),
-        ("stopped during the hold", 3, &[(typo, 2), (Restarted, 2), (new, 2), (works, 0)]),
-        ("stopped without a change", 3, &[(Restarted, 0), (new, 2), (works, 0), (Restarted, 0)]),
-        ("an operator upgrade", 3, &[(OldOperator, 0), (Other, 0), (typo, 2)]),
+        ("a typo, and an operator restart", 3, &[(typo, "2"), (Other, "2")]),
+        ("corrected", 3, &[(typo, "2"), (new, "2"), (works, all)]),
+        ("reverted", 3, &[(typo, "2"), (Settings(&["old"]), "2"), (Authenticates("old"), all)]),
+        ("the old credentials were revoked", 3, &[(new, "2"), (works, all), (Other, all)]),
+        ("an unrelated update while InfluxDB is down", 3, &[(Other, all)]),
+        ("another InfluxDB is down", 3, &[(Settings(&["old", "new"]), "2"), (works, all)]),
+        ("one of two works", 3, &[(Settings(&["typo", "new"]), "2"), (works, "2")]),
+        ("removed, then added", 3, &[(Settings(&[]), all), (Settings(&["old"]), "2")]),
+        ("one member", 1, &[(typo, "0"), (new, "0"), (works, "0")]),
+        ("a lower partition", 3, &[(UserPartition(1), all), (new, "2"), (works, "12")]),
+        ("a higher partition", 3, &[(UserPartition(9), all), (new, ""), (UserPartition(0), "2")]),
+        ("scaling up", 3, &[(typo, "2"), (Replicas(4), "2"), (Scaled, "23"), (new, "3")]),
+        ("scaling down", 5, &[(typo, "4"), (Replicas(3), "4"), (Scaled, "2")]),
+        ("the StatefulSet is recreated", 3, &[(typo, "2"), (SetDeleted, "2")]),
+        ("stopped during the hold", 3, &[(typo, "2"), (Restarted, "2"), (new, "2"), (works, all)]),
+        ("stopped without a change", 3, &[(Restarted, all), (new, "2"), (works, all)]),
+        ("an operator upgrade", 3, &[(OldOperator, all), (Other, all), (typo, "2")]),
     ];
     for (case, size, steps) in cases {
         let mut world = World::new(*size);
-        for (step, partition) in *steps {
-            assert_eq!(world.reconcile(*step), *partition, "{case}: {step:?}");
+        for (step, updated) in *steps {
+            assert_eq!(world.reconcile(*step), *updated, "{case}: {step:?}");
         }
     }
 }

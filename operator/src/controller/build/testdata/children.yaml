@@ -386,9 +386,7 @@ spec:
                 path: keys
               name: demo-cluster-keys
   updateStrategy:
-    rollingUpdate:
-      partition: 0
-    type: RollingUpdate
+    type: OnDelete
   volumeClaimTemplates:
   - apiVersion: v1
     kind: PersistentVolumeClaim

@@ -13,13 +13,15 @@ use crate::crd::KapacitorClusterSpec;
 const BASE: &str = "influxdb: [{name: main, urls: ['http://i:8086']}]";
 const DATA: &str = include_str!("../testdata/fields.txt");
 /// Fields that change no object.
-const ELSEWHERE: [&str; 10] = [
+const ELSEWHERE: [&str; 12] = [
     "taskSelector",
     "namespaceSelector",
     "namespaceDatabases",
     "namespaceLimit",
     "stopped",
     "paused",
+    "updateStrategy.paused",
+    "updateStrategy.partition",
     "http.adminKeySecretRef.name",
     "storage.whenScaled",
     "influxdb.cleanup.policy",

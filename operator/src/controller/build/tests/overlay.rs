@@ -20,7 +20,7 @@ fn what_holds_the_design_together_is_refused() {
     pod("", None);
     pod("priorityClassName: high", None);
     let many = "{operator: Exists}, ".repeat(3000);
-    pod(&format!("tolerations: [{many}]"), Some("spec has more than 5000 values"));
+    pod(&format!("tolerations: [{many}]"), Some("has more than 5000 values"));
     pod("hostname: a", Some("spec must not set hostname"));
     pod("restartPolicy: Never", Some("spec must not set restartPolicy"));
     pod("volumes: [{name: data, emptyDir: {}}]", Some("must not set data"));

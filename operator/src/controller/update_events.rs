@@ -20,7 +20,14 @@ pub(super) fn next_event(
     announced: &mut Option<String>,
     snapshot: &Snapshot,
 ) -> Option<(&'static str, String)> {
-    let revision = snapshot.set.as_ref()?.status.as_ref()?.update_revision.as_ref()?;
+    let revision = snapshot
+        .set
+        .as_ref()
+        .filter(|_| snapshot.is_observed())?
+        .status
+        .as_ref()?
+        .update_revision
+        .as_ref()?;
     let outdated = snapshot.outdated_pods().count();
     if outdated > 0 && announced.as_ref() != Some(revision) {
         *announced = Some(revision.clone());
