@@ -158,6 +158,9 @@ podAnnotations: {}
 nodeSelector: {}
 # Tolerations for the pods.
 tolerations: []
+# Whether each member needs its own node: Preferred or Required. Required needs a node for each
+# member, and volumes that can move between nodes.
+antiAffinity: Preferred
 # Affinity rules for the pods.
 affinity: {}
 # Topology spread constraints. If empty, pods are spread across zones and nodes where possible.

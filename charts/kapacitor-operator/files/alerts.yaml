@@ -19,6 +19,13 @@ groups:
         annotations:
           summary: All operator reconciliations are failing
           description: All {{ $value | humanize }} reconciliations in the last 15 minutes failed.
+      - alert: KapacitorOperatorWatchFailing
+        expr: sum by (controller) (increase(kapacitor_operator_watch_failures_total[5m])) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: The operator can't watch its resources
+          description: Watches of the {{ $labels.controller }} controller have kept failing for 10 minutes. Changes to resources may not be applied.
       - alert: KapacitorClusterNotAvailable
         expr: >-
           max by (namespace, cluster) (kapacitor_operator_cluster_condition{type="Available"}) == 0

@@ -71,6 +71,7 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version }}
 {{- $spec := dict }}
 {{- if not (kindIs "invalid" $v.replicas) }}{{ $_ := set $spec "replicas" (int $v.replicas) }}{{ end }}
 {{- if $v.stopped }}{{ $_ := set $spec "stopped" true }}{{ end }}
+{{- if eq (toString $v.antiAffinity) "Required" }}{{ $_ := set $spec "antiAffinity" "Required" }}{{ end }}
 {{- $image := dict }}
 {{- with $v.image.repository }}{{ $_ := set $image "repository" . }}{{ end }}
 {{- if $v.image.digest }}{{ $_ := set $image "digest" $v.image.digest }}

@@ -75,12 +75,12 @@ rules:
   - apiGroups: [networking.k8s.io]
     resources: [networkpolicies]
     verbs: [get, create, patch, delete]
-  # Pods are deleted to replace a member, or to restart one that is stuck. The pod of `helm test` is
+  # Pods are deleted to replace a member, or to update it. The pod of `helm test` is
   # patched with the members' image.
   - apiGroups: [""]
     resources: [pods]
     verbs: [get, list, watch, patch, delete]
-  # Claims are expanded, and deleted when their member is removed.
+  # Claims are expanded, and are marked and deleted once their member has handed over.
   - apiGroups: [""]
     resources: [persistentvolumeclaims]
     verbs: [get, list, patch, delete]
@@ -138,12 +138,12 @@ rules:
   - apiGroups: [networking.k8s.io]
     resources: [networkpolicies]
     verbs: [get, create, patch, delete]
-  # Pods are deleted to replace a member, or to restart one that is stuck. The pod of `helm test` is
+  # Pods are deleted to replace a member, or to update it. The pod of `helm test` is
   # patched with the members' image.
   - apiGroups: [""]
     resources: [pods]
     verbs: [get, list, watch, patch, delete]
-  # Claims are expanded, and deleted when their member is removed.
+  # Claims are expanded, and are marked and deleted once their member has handed over.
   - apiGroups: [""]
     resources: [persistentvolumeclaims]
     verbs: [get, list, patch, delete]

@@ -357,12 +357,12 @@ rules:
   - apiGroups: [networking.k8s.io]
     resources: [networkpolicies]
     verbs: [get, create, patch, delete]
-  # Pods are deleted to replace a member, or to restart one that is stuck. The pod of `helm test` is
+  # Pods are deleted to replace a member, or to update it. The pod of `helm test` is
   # patched with the members' image.
   - apiGroups: [""]
     resources: [pods]
     verbs: [get, list, watch, patch, delete]
-  # Claims are expanded, and deleted when their member is removed.
+  # Claims are expanded, and are marked and deleted once their member has handed over.
   - apiGroups: [""]
     resources: [persistentvolumeclaims]
     verbs: [get, list, patch, delete]
@@ -778,6 +778,18 @@ spec:
             > 0 unless sum(increase(kapacitor_operator_reconciliations_total{outcome!="error"}[15m]))
             > 0
           for: 5m
+          labels:
+            severity: warning
+        -
+          alert: KapacitorOperatorWatchFailing
+          annotations:
+            description: Watches of the {{ $labels.controller }} controller have kept failing
+              for 10 minutes. Changes to resources may not be applied.
+            runbook_url: https://git.example.com/kapacitor/docs/alerts.md#kapacitoroperatorwatchfailing
+            summary: The operator can't watch its resources
+          expr: sum by (controller) (increase(kapacitor_operator_watch_failures_total[5m]))
+            > 0
+          for: 10m
           labels:
             severity: warning
         -

@@ -12,6 +12,7 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     helm.sh/chart: kapacitor-0.1.0
 spec:
+  antiAffinity: Required
   networkPolicy:
     enabled: true
   podDisruptionBudget:
