@@ -102,7 +102,9 @@ pub(super) fn shared_node(seen: &Observation<'_>) -> Vec<Symptom> {
          report healthy hosts as down",
         nodes.len()
     );
-    let remedy = "give each member its own node, or run only as many members as there are nodes";
+    let remedy = "if there is a node for each member and their volumes can move between nodes, set \
+        spec.antiAffinity to Required; otherwise add nodes, replace a member whose volume is \
+        local, or run only as many members as there are nodes";
     vec![symptom(format!("node {node}"), text, remedy)]
 }
 
