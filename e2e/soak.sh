@@ -59,6 +59,16 @@ part_upgrade() {
         e2e/processes.sh --include-ignored upgrade:: going_back_after_an_upgrade
 }
 
+part kubernetes 4 'an upgrade of the CRDs, the operator and the members from that commit; needs root'
+part_kubernetes() {
+    local obstacle previous
+    obstacle=$(e2e/kube/supported.sh) || { skip "e2e/kube/run.sh: $obstacle"; return; }
+    packages --kubernetes
+    build kapacitord kapacitor kapacitorctl kapacitor-operator
+    previous=$(e2e/install/previous_release.sh) || exit
+    step env UPGRADE_FROM="$previous" e2e/kube/run.sh "$programs"
+}
+
 part schemathesis 5 'generated requests to the HTTP API, compared with openapi.yaml'
 part_schemathesis() {
     packages influxdb iproute2

@@ -3,15 +3,21 @@
 # ships it.
 #   images.sh PROGRAMS [PROGRAM...]
 # PROGRAMS is the folder of the release programs. Each PROGRAM is one of Debian, such as prometheus.
+# With UPGRADE_FROM=DIR, the programs in DIR also become images, with the tag `previous`.
 set -euo pipefail
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 programs=$1 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
-load() { # NAME OPTION...
-    python3 "$here/../../release/mkimage.py" "$work/image.tar" "localhost/$1:e2e" "${@:2}"
+load() { # NAME[:TAG] OPTION...
+    local image=$1
+    [[ $image == *:* ]] || image+=:e2e
+    python3 "$here/../../release/mkimage.py" "$work/image.tar" "localhost/$image" "${@:2}"
     images import "$work/image.tar" >/dev/null
 }
-for name in kapacitord kapacitor-operator; do load $name --target $name --programs "$programs"; done
+for name in kapacitord kapacitor-operator; do
+    load $name --target $name --programs "$programs"
+    [ -z "${UPGRADE_FROM-}" ] || load $name:previous --target $name --programs "$UPGRADE_FROM"
+done
 # The members' image under another name, for changes of image.
 images tag --force localhost/kapacitord:e2e localhost/kapacitord:other >/dev/null
 # A stand-in for Telegraf, which only waits.

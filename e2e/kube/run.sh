@@ -4,7 +4,7 @@
 # PROGRAMS is the folder of the static release programs. A FILTER is a part of a test's name, such
 # as `logins`; without one, all tests run. e2e/tests/kube/main.rs describes their three groups.
 # Needs root. KUBE_KEEP=1 leaves the Kubernetes up. KUBE_ALERT_RATE sets the alerts per second under
-# load (default 200).
+# load (default 200). UPGRADE_FROM=DIR tests only an upgrade from the programs and charts in DIR.
 set -uo pipefail
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 root=$(cd "$here/../.." && pwd)
@@ -33,7 +33,12 @@ scenarios() {
     [ $# = 0 ] || test_binary --exact "$@" || status=1
 }
 
-names=$(test_binary --list "$@" | sed -n 's/: test$//p') || exit 1
+if [ -n "${UPGRADE_FROM-}" ]; then
+    test_binary upgrade::
+    exit
+fi
+
+names=$(test_binary --list --skip upgrade:: "$@" | sed -n 's/: test$//p') || exit 1
 [ -n "$names" ] || { echo "no scenario matches: $*" >&2; exit 1; }
 cluster_wide=() alone=() node_failures=() namespaced=()
 for name in $names; do

@@ -10,6 +10,7 @@ use e2e::{Influx, until};
 use ed25519_dalek::{Signer as _, SigningKey};
 use serde_json::{Value as Json, json};
 
+use crate::kubectl::kubectl;
 use crate::namespace::{Namespace, must};
 
 /// A cleanup policy with a short deadline.
@@ -113,6 +114,13 @@ impl<'a> Cluster<'a> {
             });
             if found { Ok(()) } else { Err(conditions.to_string()) }
         });
+    }
+
+    /// Waits until the condition `Ready` recommends this `kubectl` command, and runs it.
+    pub(crate) fn follow_advice(&self, command: &str) {
+        let command = format!("-n {} {command}", self.namespace.name);
+        self.await_message("Ready", "False", &format!("`kubectl {command}`"));
+        must(kubectl(&command.split(' ').collect::<Vec<_>>()));
     }
 
     /// Waits until exactly `n` volume claims exist.

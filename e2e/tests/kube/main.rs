@@ -6,9 +6,12 @@
 //! - [`node_failures`]: with the same operator, each test adds nodes, and drains or loses them.
 //! - [`namespaced_operator`]: each test installs an operator, so that it can change or kill it.
 //!
+//! With `UPGRADE_FROM`, it runs [`upgrade`] instead, which needs a Kubernetes without our CRDs.
+//!
 //! The other modules are what these tests work with. Each test has a separate namespace under Pod
 //! Security `restricted`. A failure prints its events, the member lists and the operator's log.
 
+mod alert_stream;
 mod cluster;
 mod cluster_wide_operator;
 mod kubectl;
@@ -18,3 +21,5 @@ mod node;
 mod node_failures;
 mod operator;
 mod prometheus;
+mod upgrade;
+mod volume;

@@ -5,3 +5,4 @@ mod dashboards;
 mod deleted_namespace;
 mod helm_and_rights;
 mod leadership;
+mod undecodable;

@@ -1,27 +1,21 @@
 //! Nodes come and go, while InfluxDB keeps sending points that each raise an alert.
 
 use std::collections::BTreeSet;
-use std::sync::mpsc::{self, RecvTimeoutError};
-use std::thread;
 use std::time::Duration;
 
-use e2e::{Influx, Receiver, holds, until};
-use serde_json::json;
+use e2e::{Influx, holds, until};
 
-use crate::cluster::{Cluster, node, subscribing};
+use crate::alert_stream::{AlertStream, TOPICS};
+use crate::cluster::{Cluster, subscribing};
 use crate::kubectl::kubectl;
 use crate::namespace::{Namespace, must};
 use crate::node::Node;
-
-/// The first member of a topic sends its alerts. With this many, each member sends some.
-const TOPICS: usize = 20;
-const WRITE_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Three members on three nodes. InfluxDB and the operator are on the first node.
 struct Site {
     namespace: Namespace,
     influx: Influx,
-    receiver: Receiver,
+    alerts: AlertStream,
     /// The node that the test disturbs.
     victim: Node,
     bystander: Node,
@@ -47,22 +41,8 @@ impl Site {
         );
         let cluster = Cluster::apply(&namespace, &subscribing(3, "{deadline: 2m}", &template));
         cluster.await_sync(3);
-        cluster.await_subscriptions(&influx, 3);
-        let receiver = Receiver::start_on(node());
-        // Each alert node has a topic of its own.
-        let branch = |topic| {
-            format!(
-                "stream|from().measurement('m{topic}').groupBy('host')\
-                 |alert().crit(lambda: TRUE).post('{}')\n",
-                receiver.url("/")
-            )
-        };
-        let script: String = (0..TOPICS).map(branch).collect();
-        let dbrps = json!([{"db": "smoke", "rp": "autogen"}]);
-        cluster
-            .define(0, &json!({"id": "t", "status": "enabled", "script": script, "dbrps": dbrps}));
-        cluster.await_task("t", 3);
-        Self { namespace, influx, receiver, victim, bystander }
+        let alerts = AlertStream::define(&cluster, influx);
+        Self { namespace, influx, alerts, victim, bystander }
     }
 
     fn cluster(&self) -> Cluster<'_> {
@@ -76,46 +56,6 @@ impl Site {
             pod["spec"]["nodeName"] == self.victim.name
         };
         (0..3).find(is_there).expect("each node has a member")
-    }
-
-    /// Writes points before, during and after `trouble`, and checks that no alert is lost or false.
-    /// Returns the number of duplicates.
-    fn loses_no_alert_in(&self, trouble: impl FnOnce()) -> usize {
-        let (stop, stopped) = mpsc::channel::<()>();
-        let influx = self.influx;
-        let writer = thread::spawn(move || {
-            let mut ids = BTreeSet::new();
-            while stopped.recv_timeout(WRITE_INTERVAL) == Err(RecvTimeoutError::Timeout) {
-                let host = ids.len() / TOPICS;
-                let lines = (0..TOPICS).map(|topic| format!("m{topic},host={host} v=1\n"));
-                influx.write("smoke", &lines.collect::<String>());
-                ids.extend((0..TOPICS).map(|topic| format!("m{topic}:host={host}")));
-            }
-            ids
-        });
-        self.await_alerts();
-        trouble();
-        self.await_alerts();
-        drop(stop);
-        let expected = writer.join().expect("InfluxDB accepts all writes");
-        until("exactly the expected alerts have arrived", || {
-            let arrived = self.receiver.alerts().into_iter().map(|alert| alert.id).collect();
-            let wrong: Vec<_> = expected.symmetric_difference(&arrived).take(50).collect();
-            if wrong.is_empty() { Ok(()) } else { Err(format!("{wrong:?}")) }
-        });
-        // A duplicate would come after `delayPerMember`.
-        self.receiver.settled(Duration::from_secs(12)).len() - expected.len()
-    }
-
-    /// Waits until a further alert of each topic has arrived.
-    fn await_alerts(&self) {
-        let before = self.receiver.count();
-        until("alerts of all topics arrive", || {
-            let alerts = self.receiver.alerts();
-            let topics = alerts[before..].iter().map(|alert| alert.id.split(':').next());
-            let topics = topics.collect::<BTreeSet<_>>().len();
-            if topics == TOPICS { Ok(()) } else { Err(topics) }
-        });
     }
 
     /// Succeeds if exactly the present members have subscriptions, by their IDs.
@@ -141,9 +81,9 @@ fn a_drain_stops_one_member_at_a_time_and_repeats_no_alert() {
     let site = Site::start("drain", 300);
     let cluster = site.cluster();
     let ids = cluster.member_ids(3);
-    let duplicates = site.loses_no_alert_in(|| {
+    let duplicates = site.alerts.loses_no_alert_in(|| {
         must(drain(&site.victim, "2m"));
-        site.await_alerts();
+        site.alerts.await_alerts();
         // The volume is local, so the member waits for its node.
         let refusal = drain(&site.bystander, "3s").expect_err("a member is down");
         assert!(refusal.contains("disruption budget"), "{refusal}");
@@ -161,11 +101,11 @@ fn a_member_whose_node_was_cut_off_returns() {
     let site = Site::start("cut", 300);
     let cluster = site.cluster();
     let ids = cluster.member_ids(3);
-    let duplicates = site.loses_no_alert_in(|| {
+    let duplicates = site.alerts.loses_no_alert_in(|| {
         site.victim.cut();
         await_ready(&site.victim, "Unknown");
         cluster.await_message("Ready", "False", &format!("on node {}", site.victim.name));
-        site.await_alerts();
+        site.alerts.await_alerts();
         site.victim.heal();
         cluster.await_sync(3);
     });
@@ -183,7 +123,7 @@ fn a_member_on_a_lost_node_is_replaced_as_the_status_says() {
     let pod = cluster.pod(ordinal);
     let command =
         format!("-n {} annotate pod {pod} kapacitor.dev/replace=true", site.namespace.name);
-    let duplicates = site.loses_no_alert_in(|| {
+    let duplicates = site.alerts.loses_no_alert_in(|| {
         site.victim.cut();
         cluster.await_message("Stalled", "True", &format!("`kubectl {command}`"));
         must(kubectl(&command.split(' ').collect::<Vec<_>>()));

@@ -96,3 +96,17 @@ fn the_outage_of_a_receiver_fails_no_deployment() {
     receiver.behave(Behaviour::Answer(200, Duration::ZERO));
     await_failing("False");
 }
+
+#[test]
+fn a_rollback_with_the_default_values_keeps_the_count_of_kubectl_scale() {
+    let namespace = Namespace::new("rollback");
+    let cluster = Cluster { namespace: &namespace, name: "demo" };
+    must(deploy(&namespace, "{}", "4m"));
+    cluster.scale(2);
+    cluster.await_sync(2);
+    deploy(&namespace, "{image: {tag: typo, pullPolicy: Never}}", "10s").expect_err("a typo");
+
+    must(helm_with(&["rollback", "demo", "1", "-n", &namespace.name, "--wait"], ""));
+    cluster.await_sync(2);
+    assert!(cluster.resource()["spec"]["image"].is_null());
+}

@@ -33,7 +33,7 @@ fn objects_that_were_changed_by_hand_are_set_back() {
             "statefulset",
             "demo",
             "spec",
-            json!({"updateStrategy": {"rollingUpdate": {"partition": 9}}}),
+            json!({"updateStrategy": {"type": "RollingUpdate", "rollingUpdate": {"partition": 9}}}),
         ),
     ];
     for (number, (kind, name, field, change)) in changes.into_iter().enumerate() {

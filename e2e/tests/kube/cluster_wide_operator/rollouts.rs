@@ -10,6 +10,7 @@ use serde_json::json;
 use super::tls::sign;
 use crate::cluster::{Cluster, hot, node, text};
 use crate::namespace::{Namespace, must};
+use crate::volume::Volume;
 
 const ADMIN: &str = "&u=root&p=root";
 
@@ -79,14 +80,19 @@ fn await_hold_at(cluster: Cluster<'_>, pod: &str) {
 }
 
 fn assert_first_pod_stays(cluster: Cluster<'_>, uid: &str) {
-    holds(Duration::from_secs(6), "the first pod keeps running", || {
+    // Without the hold, it would restart once the canary has been ready for 10 seconds.
+    holds(Duration::from_secs(18), "the first pod keeps running", || {
         if pod_uid(cluster, 0) == uid { Ok(()) } else { Err("it was replaced") }
     });
 }
 
 fn set_password(namespace: &Namespace, password: &str) {
+    set_login(namespace, "reader", password);
+}
+
+fn set_login(namespace: &Namespace, user: &str, password: &str) {
     let secret = json!({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "login"},
-        "stringData": {"influxdb-user": "reader", "influxdb-password": password}});
+        "stringData": {"influxdb-user": user, "influxdb-password": password}});
     must(namespace.apply(&secret.to_string()));
 }
 
@@ -210,6 +216,53 @@ fn a_revoked_password_can_be_replaced() {
     });
     polling.cluster.await_sync(2);
     polling.await_alerts(&["before", "revoked"]);
+}
+
+#[test]
+fn a_revoked_password_is_replaced_although_a_member_is_down() {
+    let namespace = Namespace::new("revoked-down");
+    let polling = Polling::start(&namespace, 2, "");
+    polling.cluster.define_hot(2);
+    polling.overheat("before");
+    polling.await_alerts(&["before"]);
+    Volume::of(&polling.cluster, 0).hide();
+    namespace.kubectl(&["delete", "pod", "demo-0"]);
+
+    polling.influx.query_as(ADMIN, "SET PASSWORD FOR reader = 'next'");
+    polling.cluster.await_message("ProblemFree", "False", "authorization failed");
+    set_password(&namespace, "next");
+    polling.overheat("revoked");
+    polling.await_alerts(&["before", "revoked"]);
+}
+
+#[test]
+fn a_login_that_cannot_read_stops_at_the_first_pod_until_it_may() {
+    let namespace = Namespace::new("no-read");
+    let polling = Polling::start(&namespace, 2, "");
+    let cluster = polling.cluster;
+    cluster.define_hot(2);
+    // Neither login can read this database, which must not hold the rollout.
+    let mut pushed = hot();
+    pushed["id"] = json!("pushed");
+    pushed["dbrps"][0]["db"] = json!("pushed");
+    cluster.define(0, &pushed);
+    polling.overheat("before");
+    polling.await_alerts(&["before"]);
+    let first = pod_uid(cluster, 0);
+
+    polling.influx.query_as(ADMIN, "CREATE USER newcomer WITH PASSWORD 'right'");
+    set_login(&namespace, "newcomer", "right");
+    await_hold_at(cluster, "demo-1");
+    cluster.await_message("Ready", "False", "can't read database smoke");
+    polling.overheat("held");
+    polling.await_alerts(&["before", "held"]);
+    assert_first_pod_stays(cluster, &first);
+
+    polling.influx.query_as(ADMIN, "GRANT READ ON smoke TO newcomer");
+    cluster.await_sync(2);
+    assert_ne!(pod_uid(cluster, 0), first);
+    polling.overheat("after");
+    polling.await_alerts(&["before", "held", "after"]);
 }
 
 #[test]

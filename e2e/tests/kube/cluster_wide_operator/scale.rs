@@ -121,7 +121,7 @@ fn raising_replicas_during_a_removal_keeps_the_other_members() {
 }
 
 #[test]
-fn a_dead_member_can_be_scaled_away() {
+fn a_dead_member_can_be_scaled_away_once_it_is_given_up() {
     let namespace = Namespace::new("dead-leaver");
     let cluster = Cluster::apply(&namespace, THREE);
     cluster.await_sync(3);
@@ -134,6 +134,7 @@ fn a_dead_member_can_be_scaled_away() {
         if phase == "Pending" { Ok(()) } else { Err(phase) }
     });
     cluster.scale(2);
+    cluster.follow_advice("annotate pvc data-demo-2 kapacitor.dev/give-up=true");
     cluster.await_sync(2);
     let ids = cluster.member_ids(2);
     assert!(!ids.values().any(|id| *id == gone));
