@@ -166,6 +166,7 @@ mod tests {
             why_ended: None,
             level: Level::Critical,
             id: id.into(),
+            rule: "".into(),
             task: "t".into(),
             node: "alert2".into(),
             message: "disk is full".into(),
