@@ -29,6 +29,13 @@ pub(super) const ALL: &[Function] = &[function(
 /// A counter keeps about this many readings for its period, which bounds its memory.
 const STEPS: i64 = 10;
 
+/// The value at which a 32-bit counter wraps around to zero.
+const WRAP: f64 = 4_294_967_296.0;
+
+/// A decrease is a wraparound if the rate that this implies differs from the previous one by at
+/// most this factor.
+const WRAP_TOLERANCE: f64 = 2.0;
+
 /// True if data that spans `covered` is enough to judge a period: three quarters of it. Less would
 /// turn a single event into a high rate, or into a steep trend.
 pub fn covers_most(covered: Duration, period: Duration) -> bool {
@@ -73,7 +80,7 @@ impl Reading {
             // others.
             Ordering::Less => *self = Self::first(time, value),
             Ordering::Greater => {
-                let increase = if value < self.value { value } else { value - self.value };
+                let increase = self.increase_until(time, value);
                 let (since, increase) = match period {
                     Duration(0) => (self.time, increase),
                     _ => self.add_to_period(time, increase, period),
@@ -84,6 +91,23 @@ impl Reading {
                 self.value = value;
             }
         }
+    }
+
+    /// A counter that has decreased was reset, and has counted from zero. But it has wrapped around
+    /// if it has 32 bits, and its previous rate would have taken it about there.
+    fn increase_until(&self, time: Time, value: f64) -> f64 {
+        if value >= self.value {
+            return value - self.value;
+        }
+        let wrapped = WRAP - self.value + value;
+        let implied = wrapped / time.since(self.time).as_secs_f64();
+        let is_close =
+            |rate: f64| (rate / WRAP_TOLERANCE..=rate * WRAP_TOLERANCE).contains(&implied);
+        // The rate of late may be far from that of the whole period, and the reverse.
+        let rate_since =
+            |(then, increase): &(Time, f64)| increase / self.time.since(*then).as_secs_f64();
+        let mut rates = self.rate.into_iter().chain(self.earlier.last().map(rate_since));
+        if self.value < WRAP && rates.any(is_close) { wrapped } else { value }
     }
 
     /// Returns the latest reading that is at least a period old, or else the first, and the
@@ -154,6 +178,10 @@ pub(super) fn read<'a>(
             _ => None,
         };
         let Some((value, time)) = value.zip(scope.time()) else { continue };
+        if !value.is_finite() {
+            rates.push((counter, f64::NAN));
+            continue;
+        }
         let readings = &mut state.memory().readings;
         let id = scope.counter_id(name).wrapping_add_signed(period.0);
         let reading = readings.entry(id).or_insert_with(|| Reading::first(time, value));
