@@ -54,22 +54,48 @@ impl Expression {
         context: &str,
         out: &mut Out<'_>,
     ) -> Option<bool> {
+        self.run_condition(point, context, out, |env| {
+            self.code.test(state, &scope(point), env).map(Some)
+        })
+    }
+
+    /// Like [`Self::test`], but also returns `None` if the result depends on a comparison with NaN.
+    pub(crate) fn decide(
+        &self,
+        point: PointView<'_>,
+        state: &mut FunctionState,
+        context: &str,
+        out: &mut Out<'_>,
+    ) -> Option<bool> {
+        self.run_condition(point, context, out, |env| self.code.decide(state, &scope(point), env))
+    }
+
+    #[inline]
+    fn run_condition(
+        &self,
+        point: PointView<'_>,
+        context: &str,
+        out: &mut Out<'_>,
+        run: impl FnOnce(&Env<'_>) -> Result<Option<bool>, EvalError>,
+    ) -> Option<bool> {
         if self.skips(out) {
             out.report_out_of_order(point);
             return None;
         }
         let env = Env { now: out.now(), zone: &self.zone, seed: self.seed, work: &Work::default() };
-        let result = self.code.test(state, &scope(point), &env);
+        let result = run(&env);
         if result.is_err() && out.is_other_part(point, self.references()) {
             return None;
         }
         out.trace(|trace, visit| {
-            trace.note_test(visit, &self.source, point, result.as_ref().ok().copied());
+            trace.note_test(visit, &self.source, point, result.as_ref().ok().copied().flatten());
         });
-        if let Err(error) = &result {
-            self.report(error, point, context, out);
+        match &result {
+            Ok(Some(_)) => {}
+            Ok(None) => out.count_unusable_number(),
+            Err(error) => self.report(error, point, context, out),
         }
-        result.ok()
+        result.ok().flatten()
     }
 
     /// Reports why there is no result for a point, unless its series is only too young for `rate`.

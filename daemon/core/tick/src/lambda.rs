@@ -15,6 +15,7 @@ mod evaluate;
 mod fast_path;
 mod function;
 mod math;
+mod not_a_number;
 mod operator;
 mod rate;
 mod scope;
@@ -222,7 +223,8 @@ impl Compiled {
             type_check::all(&self.root, scope)?;
         }
         let rates = &self.rates(state, scope)?;
-        let value = Evaluation { state, scope, env, rates }.eval(&self.root)?;
+        let value =
+            Evaluation { state, scope, env, rates, has_compared_nan: false }.eval(&self.root)?;
         let kind = value.kind();
         let fits = match self.expected {
             Expected::Bool => kind == LKind::Bool,
@@ -243,18 +245,50 @@ impl Compiled {
         scope: &impl Scope,
         env: &Env<'_>,
     ) -> Result<bool, EvalError> {
+        self.run_condition(state, scope, env, |_, holds| holds)
+    }
+
+    /// Like [`Self::test`], but returns `None` if the result depends on a comparison with NaN.
+    ///
+    /// # Errors
+    /// As [`Self::test`].
+    pub fn decide(
+        &self,
+        state: &mut FunctionState,
+        scope: &impl Scope,
+        env: &Env<'_>,
+    ) -> Result<Option<bool>, EvalError> {
+        self.run_condition(state, scope, env, |evaluation, holds| {
+            if evaluation.has_compared_nan {
+                evaluation.reconsider(&self.root)
+            } else {
+                Some(holds)
+            }
+        })
+    }
+
+    #[inline]
+    fn run_condition<S: Scope, T>(
+        &self,
+        state: &mut FunctionState,
+        scope: &S,
+        env: &Env<'_>,
+        conclude: impl FnOnce(&Evaluation<'_, S>, bool) -> T,
+    ) -> Result<T, EvalError> {
         if self.is_stateful {
             type_check::all(&self.root, scope)?;
         }
         let rates = &self.rates(state, scope)?;
-        let mut evaluation = Evaluation { state, scope, env, rates };
-        if self.is_condition {
-            return evaluation.truth(&self.root);
-        }
-        match evaluation.eval(&self.root)? {
-            LValue::Bool(value) => Ok(value),
-            other => Err(self.unexpected(other.kind())),
-        }
+        let mut evaluation = Evaluation { state, scope, env, rates, has_compared_nan: false };
+        let holds = if self.is_condition {
+            evaluation.truth(&self.root)?
+        } else {
+            match evaluation.eval(&self.root)? {
+                LValue::Bool(value) => value,
+                other => return Err(self.unexpected(other.kind())),
+            }
+        };
+        Ok(conclude(&evaluation, holds))
     }
 
     #[cold]

@@ -258,6 +258,13 @@ impl Out<'_> {
         self.context.dropped.get_or_insert_default().count(series);
     }
 
+    /// Counts NaN or an infinity that the node has skipped. An idle host can send 0/0 all night, so
+    /// it is neither logged nor a problem.
+    #[cold]
+    pub(crate) fn count_unusable_number(&mut self) {
+        self.info.errors += 1;
+    }
+
     /// Reports a point whose result was already computed.
     pub(crate) fn report_late(&mut self, point: PointView<'_>) {
         self.report_dropped(DropReason::Late, point.name, point.tags, point.time);

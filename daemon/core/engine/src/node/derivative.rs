@@ -64,13 +64,22 @@ impl NodeDefinition for Derivative {
 type Previous = Option<(f64, Time)>;
 
 impl Derivative {
-    fn step(&self, previous: &mut Previous, point: PointView<'_>) -> Result<Step, String> {
+    fn step(
+        &self,
+        previous: &mut Previous,
+        point: PointView<'_>,
+        out: &mut Out<'_>,
+    ) -> Result<Step, String> {
         let field = &self.field;
         let PointView { fields, time, .. } = point;
         let value =
             fields.get(field).ok_or_else(|| format!("field {field} is missing from point"))?;
         let number =
             value.as_float().ok_or_else(|| format!("field {field} is a {}", value.kind()))?;
+        if !number.is_finite() {
+            out.count_unusable_number();
+            return Ok(Step::Drop);
+        }
         let Some((before, then)) = previous.replace((number, time)) else { return Ok(Step::Drop) };
         let difference = number - before;
         let elapsed = time.since(then).0 as f64;
@@ -114,7 +123,7 @@ impl Transform for Derivative {
     }
 
     fn apply(&mut self, previous: &mut Previous, point: PointView<'_>, out: &mut Out<'_>) -> Step {
-        let step = self.step(previous, point);
+        let step = self.step(previous, point, out);
         if step.is_err() && out.is_other_part(point, std::slice::from_ref(&self.field)) {
             return Step::Drop;
         }

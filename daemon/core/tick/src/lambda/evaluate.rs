@@ -21,6 +21,8 @@ pub(super) struct Evaluation<'a, S> {
     pub(super) scope: &'a S,
     pub(super) env: &'a Env<'a>,
     pub(super) rates: &'a [(&'a Counter, f64)],
+    /// True once a comparison has had NaN as an operand.
+    pub(super) has_compared_nan: bool,
 }
 
 impl<S: Scope> Evaluation<'_, S> {
@@ -63,7 +65,11 @@ impl<S: Scope> Evaluation<'_, S> {
                 // The state is plain numbers, so it stays valid after a panic.
                 let mut state = state.lock().unwrap_or_else(PoisonError::into_inner);
                 let Self { scope, env, rates, .. } = *self;
-                Evaluation { state: &mut state, scope, env, rates }.eval(root)
+                let mut nested =
+                    Evaluation { state: &mut state, scope, env, rates, has_compared_nan: false };
+                let value = nested.eval(root);
+                self.has_compared_nan |= nested.has_compared_nan;
+                value
             }
         }
     }
@@ -94,6 +100,7 @@ impl<S: Scope> Evaluation<'_, S> {
             && let Some(a) = self.float(left)
             && let Some(value) = operator::float(op, a, b)
         {
+            self.has_compared_nan |= op.is_comparison() && (a.is_nan() || b.is_nan());
             return Ok(value);
         }
         let a = self.eval(left)?;
@@ -108,6 +115,7 @@ impl<S: Scope> Evaluation<'_, S> {
                 [a.kind(), LKind::Missing],
             ));
         }
+        self.has_compared_nan |= op.is_comparison() && (a.is_nan() || b.is_nan());
         Ok(operator::apply(op, &a, &b, self.env.work)?)
     }
 

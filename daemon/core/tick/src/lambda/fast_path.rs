@@ -1,6 +1,6 @@
 //! The fast path for conditions: compares fields, tags and literals without copying them.
 //!
-//! Everything else, including all errors, goes through [`Evaluation::eval`].
+//! Everything else, including NaN and all errors, goes through [`Evaluation::eval`].
 
 use std::cmp::Ordering;
 
@@ -71,10 +71,10 @@ fn operand<'a, S: Scope>(node: &'a Node, scope: &'a S) -> Option<Operand<'a>> {
 #[inline]
 fn compare(op: BinaryOp, a: Operand<'_>, b: Operand<'_>) -> Option<bool> {
     match (a, b) {
-        (Operand::Float(a), Operand::Float(b)) => holds(op, a.partial_cmp(&b)),
+        (Operand::Float(a), Operand::Float(b)) => holds(op, Some(a.partial_cmp(&b)?)),
         (Operand::Int(a), Operand::Int(b)) => holds(op, Some(a.cmp(&b))),
-        (Operand::Int(a), Operand::Float(b)) => holds(op, (a as f64).partial_cmp(&b)),
-        (Operand::Float(a), Operand::Int(b)) => holds(op, a.partial_cmp(&(b as f64))),
+        (Operand::Int(a), Operand::Float(b)) => holds(op, Some((a as f64).partial_cmp(&b)?)),
+        (Operand::Float(a), Operand::Int(b)) => holds(op, Some(a.partial_cmp(&(b as f64))?)),
         (Operand::Str(a), Operand::Str(b)) if a.len().min(b.len()) < LONG => match op {
             BinaryOp::Equal => Some(a == b),
             BinaryOp::NotEqual => Some(a != b),

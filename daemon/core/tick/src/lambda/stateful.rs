@@ -1,4 +1,6 @@
 //! Stateful functions: `count`, `sigma`, `spread`, `rand`.
+//!
+//! `sigma` and `spread` return NaN for a value that isn't finite, and don't remember it.
 
 use serde::{Deserialize, Serialize};
 
@@ -66,7 +68,14 @@ fn count(memory: &mut Memory) -> LValue {
 
 fn sigma(args: &[LValue], memory: &mut Memory, _: &Env<'_>) -> Outcome {
     let [LValue::Float(x)] = args else { return Err(invalid_arguments()) };
+    if !x.is_finite() {
+        return Ok(LValue::Float(f64::NAN));
+    }
     let run = &mut memory.sigma;
+    // Saved state may hold NaN, and the squares of huge values overflow.
+    if !run.squares.is_finite() {
+        *run = Running::default();
+    }
     run.n += 1.0;
     let delta = x - run.mean;
     run.mean += delta / run.n;
@@ -77,7 +86,11 @@ fn sigma(args: &[LValue], memory: &mut Memory, _: &Env<'_>) -> Outcome {
 
 fn spread(args: &[LValue], memory: &mut Memory, _: &Env<'_>) -> Outcome {
     let [LValue::Float(x)] = args else { return Err(invalid_arguments()) };
-    let (min, max) = memory.range.get_or_insert((f64::INFINITY, f64::NEG_INFINITY));
+    if !x.is_finite() {
+        return Ok(LValue::Float(f64::NAN));
+    }
+    memory.range.take_if(|(min, max)| !min.is_finite() || !max.is_finite());
+    let (min, max) = memory.range.get_or_insert((*x, *x));
     *min = min.min(*x);
     *max = max.max(*x);
     Ok(LValue::Float(*max - *min))

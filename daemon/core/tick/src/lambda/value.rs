@@ -49,6 +49,10 @@ impl LValue {
         }
     }
 
+    pub(super) fn is_nan(&self) -> bool {
+        matches!(self, Self::Float(value) if value.is_nan())
+    }
+
     /// Converts to a field value; `None` for times, regexes and missing values.
     pub fn into_field(self) -> Option<Value> {
         match self {

@@ -108,7 +108,8 @@ impl Conditions {
     }
 
     /// Returns the level after a point. Returns `None` if the condition or reset of the current
-    /// level fails, so that the level stays. Any other condition that fails counts as false.
+    /// level fails or compares NaN, so that the level stays. Any other such condition counts as
+    /// false.
     ///
     /// If the current level's condition is false, it is evaluated twice: before and after the
     /// reset. Stateful functions depend on that (recorded case `alert__stateful_condition`).
@@ -130,7 +131,7 @@ impl Conditions {
             |condition: &Option<Box<Expression>>, state: &mut FunctionState, unset: bool| {
                 condition
                     .as_ref()
-                    .map_or(Some(unset), |condition| condition.test(point, state, CONTEXT, out))
+                    .map_or(Some(unset), |condition| condition.decide(point, state, CONTEXT, out))
             };
         let i = above - 1;
         if test(&self.enter[i], &mut state.enter[i], false)?
@@ -150,7 +151,7 @@ impl Conditions {
         out: &mut Out<'_>,
     ) -> Option<Level> {
         let mut test = |i: usize| {
-            let result = self.enter[i].as_ref()?.test(point, &mut state.enter[i], CONTEXT, out);
+            let result = self.enter[i].as_ref()?.decide(point, &mut state.enter[i], CONTEXT, out);
             undecided[i] = result.is_none();
             result
         };

@@ -81,9 +81,14 @@ impl Aggregator {
         selected: impl FnOnce() -> P,
         out: &mut Out<'_>,
     ) {
-        if let Some(value) = self.call.input(point, &mut accumulator.kind, out) {
-            accumulator.add(self.function, value, point.time, point.tags, selected);
+        let kind = accumulator.kind;
+        let Some(value) = self.call.input(point, &mut accumulator.kind, out) else { return };
+        if self.function.skips(value) {
+            accumulator.kind = kind;
+            out.count_unusable_number();
+            return;
         }
+        accumulator.add(self.function, value, point.time, point.tags, selected);
     }
 
     fn emit_open(&self, group: &Group, state: &mut GroupState, out: &mut Out<'_>) {
@@ -117,7 +122,7 @@ impl Aggregator {
             return accumulator.finish(function);
         }
         column.entries().for_each(|Entry { index, time, tags, value }| {
-            let Some(value) = value else {
+            let Some(value) = value.filter(|value| !self.function.skips(value)) else {
                 let point = PointView { name, group, tags, fields: &column.fields(index), time };
                 self.add(&mut accumulator, point, || index, out);
                 return;

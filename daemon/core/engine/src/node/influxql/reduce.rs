@@ -47,6 +47,16 @@ pub(super) enum Aggregate {
 }
 
 impl Aggregate {
+    /// True for NaN, if the other values still give a meaningful result. That isn't so for a sum.
+    #[inline]
+    pub(super) fn skips(self, value: &Value) -> bool {
+        matches!(value, Value::Float(number) if number.is_nan())
+            && matches!(
+                self,
+                Self::Mean | Self::Spread | Self::Stddev | Self::Median | Self::Forecast { .. }
+            )
+    }
+
     pub(super) fn reading(self, field: &Str) -> Reading {
         let selects = match self {
             Self::Select(selector) => Selects::Best(selector),
@@ -171,7 +181,7 @@ impl Key {
 
 impl Accumulator<usize> {
     /// The state after these values, if the function only does arithmetic. Much faster than adding
-    /// them one by one.
+    /// them one by one. Returns `None` if some may have to be [skipped](Aggregate::skips).
     pub(super) fn from_floats(
         function: Aggregate,
         floats: impl ExactSizeIterator<Item = f64>,
@@ -185,7 +195,8 @@ impl Accumulator<usize> {
             Aggregate::Stddev => state.deviations = floats.fold(state.deviations, Deviations::with),
             _ => return None,
         }
-        Some(state)
+        let result = state.sum.clone().unwrap_or(Value::Float(state.deviations.squares));
+        (!function.skips(&result)).then_some(state)
     }
 }
 

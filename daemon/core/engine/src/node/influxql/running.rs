@@ -1,6 +1,7 @@
 //! Functions that produce a result for each point, with that point's time.
 //!
-//! State is kept per group and reset after each batch. `usePointTimes` has no effect.
+//! State is kept per group and reset after each batch. `usePointTimes` has no effect. NaN and
+//! infinities are skipped, because they would stay in the state.
 
 use std::collections::VecDeque;
 
@@ -43,6 +44,12 @@ codec!(GroupState { kind, previous, sum, window, result });
 
 impl GroupState {
     fn step(&mut self, function: Running, value: &Value, time: Time) -> Option<Value> {
+        // Saved state may hold NaN, and a sum can overflow.
+        if !self.sum.as_ref().is_none_or(is_finite) {
+            self.sum = None;
+            self.window.retain(is_finite);
+            self.window.iter().for_each(|value| add(&mut self.sum, value));
+        }
         match function {
             Running::Elapsed(unit) => {
                 let (_, then) = self.previous.replace((Value::Nil, time))?;
@@ -74,6 +81,10 @@ impl GroupState {
     }
 }
 
+fn is_finite(value: &Value) -> bool {
+    !matches!(value, Value::Float(number) if !number.is_finite())
+}
+
 impl Transform for RunningFunctionNode {
     type State = GroupState;
 
@@ -89,6 +100,10 @@ impl Transform for RunningFunctionNode {
 
     fn apply(&mut self, state: &mut GroupState, point: PointView<'_>, out: &mut Out<'_>) -> Step {
         match self.call.input(point, &mut state.kind, out) {
+            Some(value) if !is_finite(value) && !matches!(self.function, Running::Elapsed(_)) => {
+                out.count_unusable_number();
+                return Step::Drop;
+            }
             Some(value) => {
                 state.result = state.step(self.function, value, point.time).zip(Some(point.time));
             }
