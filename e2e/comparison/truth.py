@@ -141,11 +141,10 @@ class Truth:
     def add_batch(self, group, samples):
         id = 'batch/' + group
         results = list(self.tasks['batch'].compute(samples))
+        wait = max(QUERY_OFFSET, self.lateness)
         for end, level, value in self.events('batch', results):
             # An alert has the time of its point, which InfluxDB puts at the start of the period.
-            self.alerts.append(
-                Alert(id, end if level == 'OK' else end - QUERY_PERIOD, level, value, end + QUERY_OFFSET)
-            )
+            self.alerts.append(Alert(id, end if level == 'OK' else end - QUERY_PERIOD, level, value, end + wait))
         for end, _ in results:
             if self.stored[samples[0].host, end - 1].ended > end + QUERY_OFFSET:
                 self.undecided[id].append((end - QUERY_PERIOD, end + QUERY_EVERY))

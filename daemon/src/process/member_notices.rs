@@ -2,6 +2,7 @@
 
 use std::path::Path;
 use std::sync::Arc;
+use std::time::Duration;
 
 use app::App;
 use dataplane::cluster::keys::new_cluster;
@@ -20,6 +21,9 @@ use tokio::task::JoinSet;
 
 use super::member_outputs::Notice;
 
+/// How often tasks learn whether all members run this release.
+const UPGRADE_CHECK_INTERVAL: Duration = Duration::from_secs(1);
+
 #[derive(Clone)]
 pub(crate) struct MemberNotices {
     pub(crate) app: Arc<App>,
@@ -37,6 +41,7 @@ impl MemberNotices {
         let (changes, changed) = watch::channel(None);
         let mut background = JoinSet::new();
         background.spawn(self.clone().follow(changed));
+        background.spawn(self.clone().follow_upgrade());
         let tasks = self.app.tasks.clone();
         background.spawn(async move { tasks.follow_shared().await });
         let mut stopped = Some(stopped);
@@ -64,6 +69,13 @@ impl MemberNotices {
                     }
                 }
             }
+        }
+    }
+
+    async fn follow_upgrade(self) {
+        while let Ok(are_upgraded) = self.app.member.look(Member::all_are_upgraded).await {
+            self.app.runner.set_all_upgraded(are_upgraded);
+            tokio::time::sleep(UPGRADE_CHECK_INTERVAL).await;
         }
     }
 

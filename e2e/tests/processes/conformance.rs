@@ -10,14 +10,14 @@ use e2e::program::{need, root};
 #[test]
 fn the_api_corpus_passes_except_for_the_listed_cases() {
     let mut replay = corpus::api(&need("kapacitor"), &[], API_DIFFERENCES);
-    passes(with_influxdb(&mut replay).args(["--needs", "more"]));
+    passes(with_influxdb(&mut replay).args(["--needs", "more", "--filter", "^(?!batch__live_)"]));
 }
 
 #[test]
-fn without_lateness_barriers_work_as_recorded() {
+fn without_lateness_barriers_and_live_queries_work_as_recorded() {
     let environment = [("KAPACITOR_TASK_LATENESS", "0s")];
     let mut replay = corpus::api(&need("kapacitor"), &environment, &["wanted.txt"]);
-    passes(with_influxdb(&mut replay).args(["--filter", "^barrier__"]));
+    passes(with_influxdb(&mut replay).args(["--filter", "^(barrier__|batch__live_)"]));
 }
 
 #[test]

@@ -113,7 +113,7 @@ pub struct Sources {
     /// Set while this member can't use an InfluxDB that another member can.
     local_failure: Option<LocalFailure>,
     /// The start and end of the outages that tasks were last told to look at.
-    announced: Vec<(Time, Option<Time>)>,
+    announced: Vec<(Time, [Option<Time>; 2])>,
     /// The databases that InfluxDB was known to store at the last tick, and how they arrive.
     ways: Vec<(Dbrp, WriteKind)>,
     last_tick: Option<Time>,

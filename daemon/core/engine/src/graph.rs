@@ -7,6 +7,7 @@
 mod group_admission;
 mod node_output;
 mod order_stages;
+mod silence;
 mod tracing;
 
 use std::collections::VecDeque;
@@ -20,14 +21,17 @@ use self::group_admission::Activity;
 pub(crate) use self::order_stages::Marks;
 use crate::effect::{Answer, Effect, Token};
 use crate::forgotten::ForgottenByTask;
+use crate::frontier::Frontier;
 use crate::inbox::Inbox;
 use crate::message::{GroupedPoint, MessageRef};
 use crate::node::RunningNode;
 use crate::node::alert::AlertNode;
 use crate::order::{Stage, Stamp};
-use crate::plan::{Link, PlannedNode};
+use crate::plan::{Link, Plan, PlannedNode};
+use crate::source::Sources;
 use crate::split_points::SplitPoints;
 use crate::task::{Dropped, FailedMessages, Settings, World};
+use crate::timers::Timers;
 use crate::trace::Trace;
 
 /// Weight of one measurement in the moving average of a node's execution time.
@@ -92,14 +96,25 @@ pub(crate) struct Filling {
     pub(crate) has_run: bool,
 }
 
+/// A message that only some nodes get.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Limited {
+    /// The copy of a point that the task has had: see [`Graph::copy`].
+    Copy,
+    /// A result for a time without points: see [`Out::silence`].
+    Silence,
+}
+
 /// State that all nodes of a task share.
 #[derive(Default)]
 pub(crate) struct Context {
     pub(crate) effects: VecDeque<Effect>,
     pub(crate) dropped: Option<Box<Dropped>>,
     pub(crate) split: SplitPoints,
-    /// See [`crate::Task::outage`].
-    pub(crate) outage: Option<Box<crate::Outage>>,
+    pub(crate) frontier: Frontier,
+    /// `None` unless a node sets timers.
+    pub(crate) sources: Option<Box<Sources>>,
+    pub(crate) timers: Timers,
     /// Set only in the copy of a task that `kapacitor explain` runs.
     pub(crate) trace: Option<Box<Trace>>,
     /// When each group last had data. `None` while the task has plenty of memory.
@@ -125,8 +140,8 @@ pub(crate) struct Context {
     pub(crate) watches_rejections: bool,
     /// The current message derives from rows that a query filled in.
     filled: bool,
-    /// The current point is a copy of one that the task has had: see [`Graph::copy`].
-    is_copy: bool,
+    /// Set if only some nodes get the current message.
+    limited: Option<Limited>,
     /// The input on which the current message arrives.
     input: usize,
     /// The empty string, as the database of computed points. Each task has its own, so that threads
@@ -161,6 +176,8 @@ pub(crate) struct NodeInfo {
     is_ordered: bool,
     /// The node only selects points, so a copy may pass it on its way to `stats`.
     is_filter: bool,
+    /// See [`crate::Plan::gets_silence`].
+    pub(crate) gets_silence: bool,
     quiet: bool,
     /// The node has no state from earlier, and may still get its history.
     pub(crate) is_empty: bool,
@@ -183,6 +200,14 @@ pub(crate) struct NodeInfo {
 }
 
 impl NodeInfo {
+    #[inline]
+    fn gets(&self, limited: Option<Limited>) -> bool {
+        limited.is_none_or(|limited| match limited {
+            Limited::Copy => self.is_filter,
+            Limited::Silence => self.gets_silence,
+        })
+    }
+
     /// The number of the last message. A query receives no messages, so its responses count
     /// instead.
     fn last_message(&self) -> u64 {
@@ -237,11 +262,13 @@ impl Slot {
 }
 
 impl Graph {
-    pub(crate) fn new(slots: Vec<Slot>, settings: &Settings) -> Self {
+    pub(crate) fn new(slots: Vec<Slot>, plan: &Plan, settings: &Settings) -> Self {
         let has_stages = slots.iter().any(|slot| slot.info.is_ordered);
         let context = Context {
             forgotten: settings.forgotten.of_task(&settings.task_id),
             max_result_bytes: settings.max_result_bytes(),
+            frontier: Frontier::new(plan.lateness(settings), &settings.rollout),
+            sources: plan.sources_to_describe(settings).map(Box::new),
             ..Context::default()
         };
         Self { slots, context, has_stages }
@@ -258,6 +285,9 @@ impl Graph {
     pub(crate) fn point(&mut self, point: &GroupedPoint, world: &dyn World) {
         if self.has_stages {
             self.context.written = Some(Stamp::for_written(&point.point));
+            if let Some(sources) = &mut self.context.sources {
+                sources.note(&point.point, self.context.now);
+            }
         }
         enter(&mut self.slots, MessageRef::Point(point), &mut self.context, world);
     }
@@ -265,9 +295,9 @@ impl Graph {
     /// Delivers the copy of a point. It passes only filters, and reaches the `stats` that watch
     /// them.
     pub(crate) fn copy(&mut self, point: &GroupedPoint, world: &dyn World) {
-        self.context.is_copy = true;
+        self.context.limited = Some(Limited::Copy);
         enter(&mut self.slots, MessageRef::Point(point), &mut self.context, world);
-        self.context.is_copy = false;
+        self.context.limited = None;
     }
 
     /// True if a `stats` watches one of the nodes.
@@ -326,7 +356,7 @@ fn first<'a>(
 /// Delivers a message to the current input of the first node of `slots`.
 #[inline]
 fn deliver(slots: &mut [Slot], message: MessageRef<'_>, context: &mut Context, world: &dyn World) {
-    if context.is_copy && !slots[0].info.is_filter {
+    if !slots[0].info.gets(context.limited) {
         return;
     }
     if slots[0].stages.get(context.input).is_none_or(Option::is_none) {

@@ -16,6 +16,7 @@ mod column;
 mod effect;
 mod error_hints;
 mod forgotten;
+mod frontier;
 mod graph;
 mod group;
 mod inbox;
@@ -32,10 +33,12 @@ mod recent_times;
 mod selector;
 mod size;
 mod snapshot;
+mod source;
 mod split_points;
 mod tag_filter;
 mod task;
 mod task_index;
+mod timers;
 mod trace;
 mod udf;
 
@@ -47,6 +50,7 @@ pub use effect::{
     Token, Write, WriteCounters,
 };
 pub use forgotten::{Forgotten, ForgottenGroup};
+pub use frontier::Rollout;
 pub use graph::Sending;
 pub use inhibit::Inhibitors;
 pub use last_seen::{READ_OVERLAP, Seen, SeriesKey, USUAL_AGE};

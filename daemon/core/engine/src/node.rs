@@ -46,7 +46,7 @@ pub(crate) mod udf;
 mod union;
 mod unsupported;
 pub(crate) mod where_;
-mod window;
+pub(crate) mod window;
 
 use std::any::Any;
 use std::fmt;
@@ -358,6 +358,18 @@ pub(crate) trait RunningNode: Send {
     }
 
     fn wake(&mut self, _out: &mut Out<'_>) {}
+
+    /// True if [`RunningNode::wake`] acts on a lack of points, and so waits during an outage.
+    fn follows_frontier(&self) -> bool {
+        false
+    }
+
+    /// The frontier has reached the timer that was [set](Out::set_timer) for a group. `due` is that
+    /// of the timer.
+    fn pass_silence(&mut self, _group: &Group, _due: Time, _out: &mut Out<'_>) {}
+
+    /// Sets the timers of all groups, which aren't part of the node's state.
+    fn set_timers(&mut self, _out: &mut Out<'_>) {}
 
     /// The wall clock was set. A node that keeps times of that clock moves them.
     fn clock_stepped(&mut self, _step: ClockStep) {}

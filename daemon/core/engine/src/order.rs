@@ -284,6 +284,11 @@ impl Stage {
         }
     }
 
+    /// When the last held message of a group is due, if there is one.
+    pub(crate) fn last_release(&self, group: &Group) -> Option<Time> {
+        self.state.holding.last(group).map(|last| last.due)
+    }
+
     pub(crate) fn has_output(&self) -> bool {
         !self.state.outputs.is_empty()
     }

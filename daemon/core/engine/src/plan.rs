@@ -12,6 +12,7 @@ mod missing_barrier;
 mod mistakes;
 pub(crate) mod needed_names;
 mod order_stages;
+mod silence;
 mod tags;
 
 use std::any::Any;
@@ -29,6 +30,7 @@ pub use self::defects::Defect;
 use self::fingerprint::Calls;
 pub(crate) use self::lookback::Lookback;
 pub(crate) use self::order_stages::Ordering;
+pub(crate) use self::silence::{AlertSilence, SilenceReaders, WindowSilence};
 pub use self::tags::is_never_true;
 pub(crate) use self::tags::{is_always_true, lineage};
 use crate::column::Reading;
@@ -351,7 +353,10 @@ impl Plan {
 
     /// Like [`Plan::measurements`], with the required tag values, for the [`crate::Index`].
     pub fn wanted(&self) -> Vec<Filter> {
-        let tags = |node| self.required_tags(node).unwrap_or_default();
+        let groupings = self.counted_groupings();
+        // Other series of a counted group show that its host is alive.
+        let is_grouped = |tag: &Str| groupings.iter().all(|tags| tags.contains(tag));
+        let tags = |node| self.required_tags(node).unwrap_or_default().only(is_grouped);
         self.sources()
             .map(|(node, from)| Filter { tags: tags(node), ..from.filter.clone() })
             .collect()

@@ -23,6 +23,7 @@ use self::versions::Versions;
 use crate::Outage;
 use crate::last_seen::Seen;
 use crate::memory_budget::Sharing;
+use crate::source::KnownSources;
 use crate::split_points::Parts;
 
 /// The first byte of a snapshot. It stands for the outline above: see [`versions`] for the parts.
@@ -82,11 +83,12 @@ pub(crate) struct InputState {
     pub(crate) input_since: BTreeMap<usize, Time>,
     /// The ids of the nodes that have yet to read their history.
     pub(crate) empty_nodes: Vec<usize>,
+    pub(crate) sources: KnownSources,
 }
 
 codec!(
     #[versioned]
-    InputState { seen, outage, parts, input_since, empty_nodes }
+    InputState { seen, outage, parts, input_since, empty_nodes, sources }
 );
 
 /// Copies of the fields that a node saves.

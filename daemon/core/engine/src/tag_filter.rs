@@ -69,6 +69,12 @@ impl TagFilter {
         Self(self.0.into_iter().filter_map(both).collect())
     }
 
+    /// Drops the conditions on all other tags.
+    pub(crate) fn only(mut self, keeps: impl Fn(&Str) -> bool) -> Self {
+        self.0.retain(|tag, _| keeps(tag));
+        self
+    }
+
     /// The accepted values by tag. The index can use any one of the tags.
     pub fn tags(self) -> impl Iterator<Item = (Str, BTreeSet<Str>)> {
         self.0.into_iter()

@@ -40,6 +40,7 @@ pub(crate) use self::explain::StateVisitor;
 pub use self::explain::{ActiveAlert, GroupState};
 pub(crate) use self::failure::FailedMessages;
 pub use self::failure::{Failure, NodeError};
+pub(crate) use self::forget::NoTopics;
 pub use self::outage::Outage;
 pub use self::outline::{NodeActivity, NodeOutline};
 pub use self::settings::{NoSideloads, Settings, Sideload, Sideloads};
@@ -56,6 +57,7 @@ use crate::node::alert::AlertNode;
 use crate::node::ensure;
 use crate::order::{Policy, Role, Stage};
 use crate::plan::Plan;
+use crate::timers::Basis;
 use crate::udf::FromAgent;
 
 /// One in this many points is timed through all nodes, for `avg_exec_time_ns`.
@@ -179,11 +181,14 @@ impl Task {
             slots.push(Slot::new(node, node.start(settings, plan)?, stages, lead));
         }
         slots.sort_by_key(|slot| slot.info.id);
+        for (slot, gets_silence) in slots.iter_mut().zip(plan.gets_silence()) {
+            slot.info.gets_silence = gets_silence;
+        }
         Ok(Self {
             plan: plan.clone(),
             dbrps: settings.dbrps.clone(),
             seen: Seen::new(settings.lateness),
-            graph: Graph::new(slots, settings),
+            graph: Graph::new(slots, plan, settings),
             account: Account::open(settings.budget.clone()),
             backlog: plan.kubernetes().next().map(|_| Box::default()),
             ungrouped: Group::none(),
@@ -332,32 +337,39 @@ impl Task {
             if !is_done {
                 return;
             }
-            let (node, mut out) = self.graph.node(id, world);
-            if node.wakes_at().is_some_and(|at| at <= until) {
+            if self.graph.wake_time(&self.graph.slots[id]).is_some_and(|at| at <= until) {
+                let (node, mut out) = self.graph.node(id, world);
                 node.wake(&mut out);
                 self.forget_expired(id, world);
             }
         }
+        self.graph.fire_timers(until, world);
     }
 
     /// The wall-clock time at which to call [`Task::handle_timeout`].
     pub fn poll_timeout(&self) -> Option<Time> {
-        let timers = self.graph.slots.iter().filter_map(|slot| slot.node.wakes_at());
-        timers.chain(self.next_release()).min()
+        let timers = self.graph.slots.iter().filter_map(|slot| self.graph.wake_time(slot));
+        let groups = self.graph.next_timer().map(|timer| timer.due);
+        timers.chain(groups).chain(self.next_release()).min()
     }
 
-    /// True if a timer that is due at this time may report a new silence: a group of a `barrier`
-    /// has become idle, or `stats` has counted fewer points than in its last interval.
+    /// True if a timer that is due at this time may report a new silence: a group has become idle,
+    /// or `stats` has counted fewer points than in its last interval.
     pub fn suspects_silence(&self, time: Time) -> bool {
-        let mut nodes = self.graph.slots.iter().map(|slot| &slot.node);
-        nodes.any(|node| node.suspects_silence() && node.wakes_at().is_some_and(|due| due <= time))
+        let timer = self.graph.next_timer();
+        timer.is_some_and(|timer| timer.due <= time && timer.basis == Basis::Silence)
+            || self.due_nodes(time).any(|slot| slot.node.suspects_silence())
     }
 
-    /// Like [`Task::suspects_silence`], but true for every count of `stats`: its total does not
-    /// show that a single group is missing.
+    /// True if a timer that is due at this time goes by when points have arrived. That is so for
+    /// every count of `stats`: its total does not show that a single group is missing.
     pub fn judges_arrivals(&self, time: Time) -> bool {
-        let mut nodes = self.graph.slots.iter().map(|slot| &slot.node);
-        nodes.any(|node| node.judges_arrivals() && node.wakes_at().is_some_and(|due| due <= time))
+        self.due_nodes(time).any(|slot| slot.node.judges_arrivals())
+    }
+
+    fn due_nodes(&self, time: Time) -> impl Iterator<Item = &Slot> {
+        let is_due = move |slot: &&Slot| self.graph.wake_time(slot).is_some_and(|due| due <= time);
+        self.graph.slots.iter().filter(is_due)
     }
 
     /// The wall-clock time at which the next held points go on, if there are any.

@@ -6,7 +6,7 @@
 
 use std::sync::Arc;
 
-use engine::{Answer, Effect, Index, Plan, Settings, Task, TaskKey, Token, World};
+use engine::{Answer, Effect, Index, Plan, Rollout, Settings, Task, TaskKey, Token, World};
 use model::line_protocol::Wanted as _;
 use model::{Point, Time};
 
@@ -36,6 +36,9 @@ impl Player {
     /// # Errors
     /// Those of [`Task::start`], which are shown to the user as they are.
     pub fn start(plan: &Plan, settings: &Settings, now: Time) -> Result<Self, String> {
+        // Past data is complete, and all members of the cluster would judge it alike.
+        let settings =
+            &Settings { queries_past: true, rollout: Rollout::default(), ..settings.clone() };
         let mut index = Index::default();
         index.insert(KEY, &settings.dbrps, &plan.measurements());
         Ok(Self { task: Task::start(plan, settings)?, index, now, write: None })

@@ -152,6 +152,7 @@ pub struct Runner {
     next_start: AtomicU64,
     pub snapshots: SnapshotFiles,
     forgotten: Forgotten,
+    rollout: engine::Rollout,
     /// Held from taking a snapshot until it is written, so that no file is written for a task that
     /// has been removed meanwhile.
     saving: tokio::sync::Mutex<()>,
@@ -183,6 +184,7 @@ impl Runner {
             next_key: AtomicU64::new(1),
             next_start: AtomicU64::new(1),
             forgotten: snapshots.read_forgotten(),
+            rollout: engine::Rollout::default(),
             snapshots,
             saving: tokio::sync::Mutex::default(),
             takeovers: Takeovers::default(),
@@ -192,6 +194,13 @@ impl Runner {
     /// Affects only tasks that start later.
     pub fn set_cluster(&self, cluster: ClusterInfo) {
         *self.cluster.lock() = cluster;
+    }
+
+    /// Takes [`member::Member::all_are_upgraded`].
+    pub fn set_all_upgraded(&self, are_upgraded: bool) {
+        if self.rollout.set_complete(are_upgraded) {
+            self.workers.iter().for_each(|worker| worker.give(Job::Check));
+        }
     }
 
     pub fn cluster(&self) -> ClusterInfo {
@@ -311,6 +320,8 @@ impl Runner {
             sideloads: self.context.sideloads.clone(),
             inhibitors: self.context.inhibitors.clone(),
             forgotten: Forgotten::default(),
+            rollout: engine::Rollout::default(),
+            queries_past: false,
             replay: None,
             catch_up: self.context.catch_up,
             disabled_handlers: self.context.disabled_handlers.clone(),
@@ -330,7 +341,11 @@ impl Runner {
     fn compile(&self, task: &TaskDefinition, member: MemberId) -> TaskResult<CompiledTask> {
         let plan = self.plan_with_clients(task)?;
         // Replays and previews use the same settings, but must see all past points.
-        let settings = Settings { forgotten: self.forgotten.clone(), ..self.settings(task) };
+        let settings = Settings {
+            forgotten: self.forgotten.clone(),
+            rollout: self.rollout.clone(),
+            ..self.settings(task)
+        };
         let is_read = |(id, output): &(String, Filter)| {
             *id != task.id && plan.may_read(&settings.dbrps, output)
         };

@@ -74,7 +74,8 @@ impl Sources {
     /// otherwise be saved without it.
     pub(super) fn announce_outages(&mut self) {
         let outages = self.databases.keys().flat_map(|dbrp| self.outages_of(dbrp, &[None], None));
-        let times: Vec<_> = outages.map(|outage| (outage.since, outage.end)).collect();
+        let times: Vec<_> =
+            outages.map(|outage| (outage.since, [outage.resumed, outage.end])).collect();
         if self.announced != times {
             self.announced = times;
             self.outputs.push_back(Output::CheckTasks);

@@ -8,7 +8,7 @@ mod rules;
 mod samples;
 
 use self::polled::Options;
-use self::rules::{BARRIER, Rule, Run, Script};
+use self::rules::{Rule, Run, Script};
 use self::samples::{HOUR, MINUTE, Source};
 
 /// What the script of a cell needs in order to be right.
@@ -17,8 +17,6 @@ enum Cell {
     Right,
     /// The `stream.lateness()` that the task advises.
     Lateness,
-    /// The `barrier` that the task advises.
-    Barrier,
     /// The rule makes no sense for the source.
     Omitted,
 }
@@ -34,7 +32,7 @@ enum Polled {
     Push,
 }
 
-use self::Cell::{Barrier, Lateness, Omitted, Right};
+use self::Cell::{Lateness, Omitted, Right};
 use self::Polled::{Longer, Push, Same};
 
 const RULES: [Rule; 7] = [
@@ -63,7 +61,7 @@ fn table() -> [Row; 11] {
     let lateness = |minutes| Options { lateness: minutes * MINUTE, ..default };
     let catch_up = |hours| Options { catch_up: hours * HOUR, ..default };
     let events = [Right, Right, Omitted, Lateness, Lateness, Right, Right];
-    let changes = [Right, Right, Barrier, Omitted, Omitted, Omitted, Omitted];
+    let changes = [Right, Right, Right, Omitted, Omitted, Omitted, Omitted];
     // A `deadman` is right as long as some points of each interval are read.
     let but_deadman = |need| [need, need, need, need, need, need, Same];
     [
@@ -99,10 +97,6 @@ fn check_pushed(source: &Source, rule: Rule, cell: Cell) -> Result<Script, Strin
         Lateness => {
             script.lateness = Some(advised_lateness(&plain).ok_or("no lateness is advised")?);
         }
-        Barrier if plain.advice.iter().any(|text| text.contains(BARRIER)) => {
-            script.has_barrier = true;
-        }
-        Barrier => return Err("no barrier is advised".to_owned()),
     }
     pushed::run(source, script).check().map(|()| script)
 }

@@ -7,7 +7,7 @@ use std::time::Duration as Elapsed;
 use alert::Position;
 use model::{Batch, BatchPoint, Dbrp, Group, Hashes, Point, Str, Time};
 
-use super::{Doubt, Filling, NodeInfo, Out, Sending, deliver, dispatch, first, visit};
+use super::{Doubt, Filling, Limited, NodeInfo, Out, Sending, deliver, dispatch, first, visit};
 use crate::NodeError;
 use crate::column::ColumnBatch;
 use crate::effect::{Effect, LogEntry, LogLevel, NodeRequest, Token};
@@ -48,10 +48,13 @@ impl Out<'_> {
         self.in_window(filling, |Self { info, tail, context, world }| {
             info.emitted += 1;
             for Link { node, .. } in &*info.children {
-                visit(&mut tail[node - info.id - 1..], context, *world, |node, mut out| {
-                    out.note_input();
-                    node.columns(batch, &mut out);
-                });
+                let slots = &mut tail[node - info.id - 1..];
+                if slots[0].info.gets(context.limited) {
+                    visit(slots, context, *world, |node, mut out| {
+                        out.note_input();
+                        node.columns(batch, &mut out);
+                    });
+                }
             }
         });
     }
@@ -157,7 +160,7 @@ impl Out<'_> {
             MessageRef::Barrier(..) | MessageRef::DeleteGroup(_) => None,
         };
         let Some(point) = point else { return };
-        if self.context.filled || self.context.is_copy {
+        if self.context.filled || self.is_copy() {
             return;
         }
         for id in &*self.info.observers {
@@ -215,7 +218,7 @@ impl Out<'_> {
 
     /// True if the current point is a copy of one that the task has had.
     pub(crate) fn is_copy(&self) -> bool {
-        self.context.is_copy
+        self.context.limited == Some(Limited::Copy)
     }
 
     /// The input on which the current message arrived. Valid only until the node emits something,
@@ -359,7 +362,7 @@ impl Out<'_> {
 
     /// The latest outage of the task's input, if it lasted beyond this time.
     pub(crate) fn outage(&self, after: Time) -> Option<Outage> {
-        self.context.outage.as_deref().filter(|outage| outage.lasts_beyond(after)).cloned()
+        self.context.frontier.outage.as_deref().filter(|outage| outage.lasts_beyond(after)).cloned()
     }
 
     pub(crate) fn claim_outage_alert(&self, audience: &Str, id: &Str) -> bool {

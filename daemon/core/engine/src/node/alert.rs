@@ -27,6 +27,7 @@ mod last_data;
 mod level_tracker;
 mod output_fields;
 mod pending;
+mod repeats;
 mod run;
 mod shared_tags;
 mod states;
@@ -44,6 +45,7 @@ use self::handlers::InlineHandler;
 pub use self::judged_values::{JudgedField, JudgedValues};
 pub(crate) use self::judged_values::{describe as describe_condition, thresholds};
 use self::output_fields::Additions;
+pub(crate) use self::repeats::{Repeats, SharedRepeats};
 pub(crate) use self::run::AlertNode;
 pub use self::run::inspect::{HeldAlert, Hold};
 use super::deadman::{Deadman, DeadmanNode};
@@ -272,6 +274,20 @@ impl Alert {
                 _ => None,
             });
             names.collect()
+        })
+    }
+
+    /// The longer of `.for()` and `.keepFor()`.
+    pub(crate) fn longest_wait(&self) -> Duration {
+        self.delay.max(self.keep).unwrap_or_default()
+    }
+
+    /// True if a condition may hold for a low value, such as a count of zero.
+    pub(crate) fn has_lower_limit(&self) -> bool {
+        use tick::ast::BinaryOp::{Equal, Less, LessEqual, NotEqual};
+        let mut parts = self.conditions.iter().flatten().flat_map(|lambda| lambda.expr.walk());
+        parts.any(|expr| {
+            matches!(expr.kind, ExprKind::Binary { op: Less | LessEqual | Equal | NotEqual, .. })
         })
     }
 

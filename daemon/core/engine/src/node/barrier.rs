@@ -6,7 +6,8 @@
 //! `delete(TRUE)`, the group is deleted after each barrier.
 //!
 //! Without lateness, data older than the last barrier of its group is dropped, as in the original.
-//! With it, the nodes after the barrier decide what a late point can still change.
+//! With it, the nodes after the barrier decide what a late point can still change, and there
+//! are no barriers during an outage.
 
 use std::collections::BTreeMap;
 
@@ -217,6 +218,10 @@ impl RunningNode for BarrierNode {
 
     fn wakes_at(&self) -> Option<Time> {
         self.queue.first_key_value().map(|(time, _)| *time)
+    }
+
+    fn follows_frontier(&self) -> bool {
+        self.timer.lateness.0 > 0
     }
 
     fn suspects_silence(&self) -> bool {

@@ -1,9 +1,13 @@
 //! `query`: queries InfluxDB for a time range on a schedule, and emits a batch for each series.
 //!
+//! A query runs at its scheduled time, or when the frontier reaches the end of its range, whichever
+//! is later. A count that finds no rows may be zero: see [`empty_groups`].
+//!
 //! A failed query counts as an error, and the next one runs on schedule, unless InfluxDB has an
 //! outage: see [`missed_queries`]. Only this node waits while a query is running. In a replay, the
 //! node makes no queries and receives recorded batches instead.
 
+mod empty_groups;
 mod missed_queries;
 mod past_queries;
 mod read_only;
@@ -14,6 +18,8 @@ mod statement;
 use model::{Batch, Duration, Str, Tags, Time};
 use tick::{ArgType, Signature, Value};
 
+pub(crate) use self::empty_groups::CountedGroups;
+use self::empty_groups::EmptyGroups;
 use self::missed_queries::Recovery;
 pub use self::past_queries::{PastQueries, UserQuery};
 use self::schedule::Schedule;
@@ -112,6 +118,18 @@ impl QueryDefinition {
         }
     }
 
+    /// How long the frontier takes to reach the end of a query's range, from its scheduled time.
+    fn delay(&self, start: &StartContext<'_>) -> Duration {
+        let lateness =
+            if start.settings.queries_past { 0 } else { start.settings.lateness.0.max(0) };
+        let delay = lateness.saturating_sub(self.offset.0).clamp(0, lateness);
+        // Results pause for that long when an upgrade ends, which a `deadman` must not report.
+        let counts = start.plan.nodes.iter().filter(|node| node.kind.label == "stats");
+        let intervals = counts.filter_map(|node| node.definition.interval());
+        let longest_pauses = intervals.map(|interval| interval.0.saturating_sub(self.every.0));
+        Duration(longest_pauses.fold(delay, i64::min).max(0))
+    }
+
     fn compile(&self, settings: &Settings) -> Result<(Statement, Schedule), String> {
         let statement = Statement::new(self, Allowance::new(settings.max_result_bytes()))?;
         let schedule = self.schedule(settings)?;
@@ -132,14 +150,14 @@ impl NodeDefinition for QueryDefinition {
             start.settings.check_influxdb(&self.cluster, NO_INFLUXDB)?;
             next = Next::Start;
         }
+        let readers = start.plan.silence_readers(start.name);
+        let readers = readers.filter(|_| start.settings.lateness.0 > 0);
         Ok(Box::new(QueryNode {
+            empty: EmptyGroups::new(statement.totals().zip(readers)),
             statement,
             schedule,
             next,
-            recovery: Recovery::new(
-                start.plan.writer_delay(start.settings),
-                start.settings.catch_up,
-            ),
+            recovery: Recovery::new(self.delay(start), start),
             expiring: start.plan.expiring_after(start.name),
             last: None,
             last_result: None,
@@ -222,6 +240,7 @@ struct QueryNode {
     schedule: Schedule,
     next: Next,
     recovery: Recovery,
+    empty: EmptyGroups,
     /// See [`crate::Plan::expiring_after`].
     expiring: Box<[usize]>,
     /// The time of the last query that was answered since the task started.
@@ -257,15 +276,21 @@ impl RunningNode for QueryNode {
 
     fn wakes_at(&self) -> Option<Time> {
         match self.next {
+            _ if self.empty.is_asking() => None,
             Next::Start => Some(Time(i64::MIN)),
-            Next::At(time) | Next::Influxdb { check_at: time, .. } => Some(time),
+            Next::At(tick) => Some(tick.plus(self.recovery.delay())),
+            Next::Influxdb { check_at, .. } => Some(check_at),
             Next::Answer { .. } | Next::Suspended { .. } | Next::Never => None,
         }
     }
 
     fn wake(&mut self, out: &mut Out<'_>) {
         match self.next {
-            Next::Start => self.next = self.schedule.first(out.now()).map_or(Next::Never, Next::At),
+            Next::Start => {
+                // An earlier version of the task may have left queries that were still waiting.
+                let now = self.recovery.last_due(out.now());
+                self.next = self.schedule.first(now).map_or(Next::Never, Next::At);
+            }
             Next::At(tick) => {
                 if let Some(check_at) = self.recovery.wait(out) {
                     self.next = Next::Influxdb { tick, check_at };
@@ -297,6 +322,10 @@ impl RunningNode for QueryNode {
     }
 
     fn answer(&mut self, answer: Answer, out: &mut Out<'_>) {
+        if self.empty.is_asking() {
+            self.empty.handle_answer(answer, &self.statement, out);
+            return;
+        }
         let Next::Answer { tick, sent } = self.next else { return };
         self.last = Some(tick);
         out.record_time(out.now().since(sent).to_std());
@@ -320,6 +349,7 @@ impl RunningNode for QueryNode {
         let mut emit = |out: &mut Out<'_>| {
             batches[..found].iter().for_each(|batch| self.batch(batch, out));
             batches[found..].iter().for_each(|batch| out.filled(batch));
+            self.empty.handle_result(tick, &batches, &self.statement, out);
         };
         match in_gap {
             Some(sending) => out.with_sending(sending, emit),
@@ -348,11 +378,16 @@ impl RunningNode for QueryNode {
 
     fn measure(&self, measurement: &mut Measurement) {
         self.statement.filled.measure(measurement);
+        self.empty.counted.measure(measurement);
     }
 
     fn save(&self) -> SavedFields {
         let next = NextQuery { tick: self.next.tick(), is_held_back: self.is_held_back() };
-        vec![Box::new(next), Box::new(self.statement.filled.clone())]
+        vec![
+            Box::new(next),
+            Box::new(self.statement.filled.clone()),
+            Box::new(self.empty.counted.clone()),
+        ]
     }
 
     fn restore(&mut self, from: &mut Decoder<'_>) -> Decoded<()> {
@@ -363,14 +398,18 @@ impl RunningNode for QueryNode {
             (None, _) => self.next,
         };
         self.statement.filled = from.read()?;
+        self.empty.counted = from.read()?;
         Ok(())
     }
 
     /// Makes up the latest query that was missed. After a crash, it may already have run.
     fn resume(&mut self, &Resumption { origin, now, .. }: &Resumption<'_>) {
         let Next::At(tick) = self.next else { return };
+        let now = self.recovery.last_due(now);
         self.next = match self.schedule.next(tick, now) {
-            _ if origin == SnapshotOrigin::Crash && tick <= now => Next::Start,
+            _ if origin == SnapshotOrigin::Crash && tick <= now => {
+                self.schedule.first(now).map_or(Next::Never, Next::At)
+            }
             Some(later) if later <= now => Next::At(later),
             _ => Next::At(tick),
         };

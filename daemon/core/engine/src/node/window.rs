@@ -5,11 +5,14 @@
 //! without points produces no empty windows. If `every` is 0, every point triggers one. In a
 //! cluster, windows are aligned even without `align`, so that all members emit at the same times.
 //!
+//! If a group's next point doesn't come, the frontier may close its window: see [`silence`].
+//!
 //! A point that comes too late for a batch counts only in the later batches that cover its time.
 //!
 //! A window is *filling* until it has emitted a batch whose whole period it has seen.
 
 mod buffer;
+mod silence;
 
 use std::ops::Range;
 
@@ -17,6 +20,7 @@ use model::{BatchPoint, Duration, Fields, Group, Str, Time};
 use tick::Signature;
 
 use self::buffer::{Columns, Emission, Held, WholePoints};
+pub(crate) use self::silence::Watches;
 use super::{
     COUNTS, Edge, NodeDefinition, NodeKind, Property, Provides, RunningNode, StartContext, ensure,
 };
@@ -24,9 +28,10 @@ use crate::ClockStep;
 use crate::column::Reading;
 use crate::graph::{Filling, Out};
 use crate::group::Groups;
+use crate::last_seen::SeriesKey;
 use crate::message::{GroupedPoint, PointView};
 use crate::order::Timing;
-use crate::plan::{Lookback, Ordering};
+use crate::plan::{Lookback, Ordering, WindowSilence};
 use crate::snapshot::codec::codec;
 use crate::snapshot::{Resumption, SnapshotOrigin, saves};
 use crate::task::{GroupState, StateVisitor};
@@ -125,7 +130,9 @@ impl Window {
         let readings = start.readings.to_vec();
         if self.period.0 != 0 {
             let window = Self { align: self.align || start.settings.align_windows, ..*self };
-            let node = TimeWindow::<H> { window, readings, has_run, ..TimeWindow::default() };
+            let silence = start.plan.window_silence(start.name).filter(|_| start.lateness().0 > 0);
+            let node =
+                TimeWindow::<H> { window, readings, has_run, silence, ..TimeWindow::default() };
             return Ok(Box::new(node));
         }
         let count = self.period_count;
@@ -186,6 +193,9 @@ struct TimeWindow<H> {
     /// The time between the last snapshot and the restart after a crash. A window that ended then
     /// may have been emitted with more points than the snapshot has, so it is not emitted again.
     lost: Range<Time>,
+    /// `None` if only points and barriers close windows.
+    silence: Option<WindowSilence>,
+    watches: Watches,
 }
 
 #[derive(Clone)]
@@ -199,14 +209,14 @@ struct Buffer<H> {
 codec!(Buffer<H> { name, next, points });
 
 impl<H: Held> TimeWindow<H> {
-    /// Handles a point, or a barrier if `point` is `None`.
+    /// Handles a point, or a barrier if `point` is `None`. Returns true if that opens a window.
     fn advance(
         &mut self,
         group: &Group,
         time: Time,
         point: Option<PointView<'_>>,
         out: &mut Out<'_>,
-    ) {
+    ) -> bool {
         if self.origin.is_none() && !out.is_partial() && point.is_some() {
             // Other writers may have sent newer points than this one before the task began.
             let is_live = out.is_ordered() && out.now().since(time) <= MAX_LIVE_AGE;
@@ -215,12 +225,16 @@ impl<H: Held> TimeWindow<H> {
 
         let window = &self.window;
         let readings = &self.readings;
-        let empty = || Buffer {
-            name: point.map_or_default(|point| point.name.clone()),
-            next: window.first_emission(time),
-            points: H::default(),
+        let mut is_new = false;
+        let mut empty = || {
+            is_new = true;
+            Buffer {
+                name: point.map_or_default(|point| point.name.clone()),
+                next: window.first_emission(time),
+                points: H::default(),
+            }
         };
-        let buffer = self.groups.entry(group, empty);
+        let buffer = self.groups.entry(group, &mut empty);
         if point.is_some() && out.is_ahead(buffer.next.minus(window.period).minus(window.every)) {
             // The clock was ahead, and has been set back.
             *buffer = empty();
@@ -232,11 +246,13 @@ impl<H: Held> TimeWindow<H> {
             }
         };
 
+        let is_closed = !is_new && self.watches.is_closed(group);
         if time < *next {
             let is_ordered = out.is_ordered();
             match point {
                 Some(point) if is_ordered && window.has_passed(time, *next, out.timing()) => {
                     out.report_late(point);
+                    return is_new;
                 }
                 Some(point) if is_ordered && out.timing() != Timing::InOrder => {
                     // The point has missed a window that was emitted, but still counts in the open
@@ -248,7 +264,7 @@ impl<H: Held> TimeWindow<H> {
                 }
                 _ => add(points),
             }
-            return;
+            return is_new || is_closed;
         }
 
         if let Some(late) = self.late.remove(group) {
@@ -273,21 +289,22 @@ impl<H: Held> TimeWindow<H> {
             add(points);
             points.drop_oldest(points.count_old(|time| time <= start));
             emit(points, out);
-            return;
+            return true;
         }
         if is_full || !out.skips_partial_windows() {
             points.drop_oldest(points.count_old(|time| time < start));
             // Before a crash, this window may already have been emitted, with more points.
-            if !self.lost.contains(&tmax) {
+            if !self.lost.contains(&tmax) && !is_closed {
                 emit(points, out);
             }
         }
         add(points);
+        true
     }
 }
 
 impl<H: Held> RunningNode for TimeWindow<H> {
-    saves!(groups, late, origin, is_full, has_run);
+    saves!(groups, late, origin, is_full, has_run, watches);
 
     fn resume(&mut self, resumption: &Resumption<'_>) {
         if resumption.origin == SnapshotOrigin::Crash {
@@ -315,13 +332,27 @@ impl<H: Held> RunningNode for TimeWindow<H> {
         self.lost.end = self.lost.end.min(step.now);
     }
 
-    fn point(&mut self, point: &GroupedPoint, out: &mut Out<'_>) {
-        let point = point.view();
+    fn point(&mut self, grouped: &GroupedPoint, out: &mut Out<'_>) {
+        let point = grouped.view();
         if out.is_ahead(point.time) {
             out.report_ahead(point.name, point.tags, point.time);
             return;
         }
-        self.advance(point.group, point.time, Some(point), out);
+        self.close_before(point.group, point.time, out);
+        let has_opened = self.advance(point.group, point.time, Some(point), out);
+        if has_opened && self.silence.is_some() {
+            self.watch(point.group, SeriesKey::from_point(&grouped.point), out);
+        }
+    }
+
+    fn pass_silence(&mut self, group: &Group, due: Time, out: &mut Out<'_>) {
+        self.close_next(group, due, out);
+    }
+
+    fn set_timers(&mut self, out: &mut Out<'_>) {
+        for (group, watch) in self.watches.iter() {
+            out.set_timer(group, self.timer(group, watch, out));
+        }
     }
 
     fn barrier(&mut self, group: &Group, time: Time, out: &mut Out<'_>) {
@@ -330,6 +361,7 @@ impl<H: Held> RunningNode for TimeWindow<H> {
 
     fn rewind(&mut self, group: &Group, by: Duration) {
         self.late.remove(group);
+        self.watches.rewind(group, by);
         if let Some(Buffer { next, points, .. }) = self.groups.get_mut(group) {
             points.rewind(by);
             *next = next.minus(by);
@@ -341,6 +373,7 @@ impl<H: Held> RunningNode for TimeWindow<H> {
 
     fn delete_group(&mut self, group: &Group, out: &mut Out<'_>) {
         self.late.remove(group);
+        self.unwatch(group, out);
         self.groups.delete(group, out);
     }
 

@@ -81,6 +81,8 @@ fn queried_name(source: &str) -> Option<Str> {
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeMap;
+
     use tick::TaskType;
 
     use super::*;

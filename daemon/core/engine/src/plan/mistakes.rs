@@ -22,8 +22,7 @@ impl Plan {
                 .into_iter()
                 .chain(unknown)
                 .chain(self.useless_expiry(node))
-                .chain(self.join_without_barrier(node))
-                .chain(self.missing_barrier(node));
+                .chain(self.join_without_barrier(node));
             found.extend(texts.map(|text| (node.pos.line, text)));
         }
         found.sort();

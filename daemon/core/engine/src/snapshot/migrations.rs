@@ -12,8 +12,11 @@ mod tests;
 use super::versions::{Reader, Versioned, Versions};
 use super::{InputState, SnapshotTimes};
 use crate::last_seen::Seen;
-use crate::node::query::NextQuery;
+use crate::node::alert::{Repeats, SharedRepeats};
+use crate::node::query::{CountedGroups, NextQuery};
+use crate::node::window::Watches;
 use crate::order::Lag;
+use crate::source::KnownSources;
 
 /// Implements [`Versioned`] for each type, and lists their versions in `CURRENT`.
 macro_rules! versioned {
@@ -34,6 +37,11 @@ versioned! {
     Seen: "seen", [format_16::read_seen];
     Lag: "lag", [format_16::read_lag];
     NextQuery: "next-query", [format_16::read_next_query];
+    KnownSources: "sources", [format_20::read_absent];
+    Watches: "window-watches", [format_20::read_absent];
+    Repeats: "repeats", [format_20::read_absent];
+    SharedRepeats: "shared-repeats", [format_20::read_absent];
+    CountedGroups: "counted-groups", [format_20::read_absent];
 }
 
 /// The versions in a released format whose snapshots don't list them.

@@ -44,5 +44,8 @@ impl Task {
             slot.node.clock_stepped(step);
             slot.stages_mut().for_each(|stage| stage.postpone(step.by));
         }
+        self.graph.context.frontier.clock_stepped(step);
+        self.graph.context.sources.iter_mut().for_each(|sources| sources.clock_stepped(step.by));
+        self.graph.reset_timers(step.now);
     }
 }

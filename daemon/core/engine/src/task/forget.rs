@@ -91,6 +91,6 @@ impl Task {
 }
 
 /// The world of a task that is being restored.
-struct NoTopics;
+pub(crate) struct NoTopics;
 
 impl World for NoTopics {}

@@ -28,10 +28,11 @@ impl Task {
         let times = SnapshotTimes::at(now);
         let input = InputState {
             seen: old.seen.clone(),
-            outage: old.graph.context.outage.clone(),
+            outage: old.graph.context.frontier.outage.clone(),
             parts: old.graph.context.split.parts(),
             input_since: BTreeMap::new(),
             empty_nodes: Vec::new(),
+            sources: old.known_sources(),
         };
         let bytes = Snapshot { times, input, nodes, _sharing: old.account.sharing() }.encode();
 
@@ -41,9 +42,10 @@ impl Task {
         let mut read = || -> Result<_, snapshot::SnapshotError> {
             let (_, mut from) = snapshot::open(&bytes)?;
             from.read::<usize>()?;
-            let InputState { seen, outage, parts, input_since, .. } = from.read()?;
+            let InputState { seen, outage, parts, input_since, sources, .. } = from.read()?;
+            self.restore_sources(sources);
             self.seen.restore(seen);
-            self.graph.context.outage = outage;
+            self.graph.context.frontier.outage = outage;
             self.graph.context.split = SplitPoints::new(parts, &self.plan);
             self.input_since = input_since;
             for (id, old_id) in pairs() {
@@ -81,12 +83,14 @@ impl Task {
 
         let resumption =
             Resumption { origin: SnapshotOrigin::Peer, taken: now, now, groups: &groups };
-        self.graph.slots.iter_mut().for_each(|slot| slot.resume(&resumption));
+        self.resume(&resumption);
     }
 
     /// Replaces the nodes that have no state with those of `past`, a task of the same plan that has
     /// read the history. With `None`, they go on without a history.
-    pub fn take_past_points(&mut self, past: Option<Self>) {
+    pub fn take_past_points(&mut self, mut past: Option<Self>) {
+        let past_sources = past.as_mut().and_then(|past| past.graph.context.sources.take());
+        let now = past.as_ref().map(|past| past.graph.now().max(self.graph.now()));
         for (slot, past) in
             self.graph.slots.iter_mut().zip(past.into_iter().flat_map(|task| task.graph.slots))
         {
@@ -99,6 +103,12 @@ impl Task {
             }
         }
         self.graph.slots.iter_mut().for_each(|slot| slot.info.is_empty = false);
+        if let Some((sources, past)) = self.graph.context.sources.as_mut().zip(past_sources) {
+            sources.add_past(past.known);
+        }
+        if let Some(now) = now {
+            self.graph.reset_timers(now);
+        }
         // The history may have had other groups.
         if self.graph.context.activity.take().is_some() {
             self.graph.track_groups();

@@ -84,7 +84,7 @@ impl Outage {
 impl Task {
     /// The latest outage of the task's input.
     pub fn outage(&self) -> Option<&Outage> {
-        self.graph.context.outage.as_deref()
+        self.graph.context.frontier.outage.as_deref()
     }
 
     /// Updates [`Task::outage`] with the latest outage that this member has `observed`. Call it
@@ -93,7 +93,8 @@ impl Task {
     /// The record may show an outage that was in progress when the state was saved or copied. It
     /// ends `now` if this member `can_read` the input.
     pub fn handle_outage(&mut self, now: Time, observed: Option<&Outage>, can_read: bool) {
-        let record = &mut self.graph.context.outage;
+        self.graph.context.frontier.note_clock(now);
+        let record = &mut self.graph.context.frontier.outage;
         if let Some(observed) = observed {
             match record {
                 Some(record) => **record = record.clone().merge(observed),
@@ -114,7 +115,7 @@ impl Task {
 
     /// Makes the latest outage begin at this time, if it began later.
     pub fn extend_outage(&mut self, since: Time) {
-        if let Some(outage) = &mut self.graph.context.outage
+        if let Some(outage) = &mut self.graph.context.frontier.outage
             && since < outage.since
         {
             outage.since = since;

@@ -51,6 +51,10 @@ pub struct Settings {
     pub lateness: Duration,
     /// `[task] catch-up`: how far back queries are made up after an outage of InfluxDB.
     pub catch_up: Duration,
+    /// True if queries read past data, which is complete, and so needn't wait for the lateness.
+    pub queries_past: bool,
+    /// Shared by all live tasks of the member.
+    pub rollout: crate::Rollout,
     /// The task has run before, here or elsewhere. Its alerts then keep their levels for as long as
     /// it lacks the history to judge them.
     pub has_run: bool,
@@ -89,6 +93,8 @@ impl Settings {
             align_windows: false,
             lateness: DEFAULT_LATENESS,
             catch_up: Duration(0),
+            queries_past: false,
+            rollout: crate::Rollout::default(),
             has_run: false,
             sections: Arc::default(),
             influxdbs: Box::default(),

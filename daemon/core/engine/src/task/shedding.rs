@@ -41,6 +41,8 @@ impl Task {
             let context = &self.graph.context;
             self.seen.measure(measurement);
             context.split.measure(measurement);
+            context.sources.iter().for_each(|sources| sources.known.measure(measurement));
+            measurement.add_once(|| context.timers.bytes());
             context.activity.iter().for_each(|activity| activity.last.measure(measurement));
             for slot in &self.graph.slots {
                 slot.node.measure(measurement);
@@ -81,7 +83,8 @@ impl Task {
     /// A number that rises with each new group, series and held point.
     fn rough_bytes(&self) -> usize {
         let stages = self.graph.slots.iter().flat_map(Slot::stages).map(Stage::rough_bytes);
-        self.graph.context.created_bytes + self.seen.rough_bytes() + stages.sum::<usize>()
+        let sources = self.graph.context.sources.as_ref().map_or(0, |all| all.rough_bytes());
+        self.graph.context.created_bytes + sources + self.seen.rough_bytes() + stages.sum::<usize>()
     }
 
     fn follow_pressure(&mut self) {
@@ -108,6 +111,7 @@ impl Task {
             return false;
         }
         self.seen.forget_old(now);
+        self.graph.context.sources.iter_mut().for_each(|sources| sources.forget_old(now));
         self.graph.slots.iter_mut().flat_map(Slot::stages_mut).for_each(Stage::forget_idle_series);
         let activity = self.graph.track_groups();
         let oldest = now.minus(activity.lag).minus(IDLE).minus(self.plan.longest_span());

@@ -6,6 +6,7 @@ use super::{ClockStep, Task};
 use crate::snapshot::{
     self, InputState, Resumption, Snapshot, SnapshotError, SnapshotOrigin, SnapshotTimes,
 };
+use crate::source::KnownSources;
 use crate::split_points::SplitPoints;
 
 impl Task {
@@ -17,10 +18,11 @@ impl Task {
         let lacks_past_points = self.lookback().0 > 0;
         let input = InputState {
             seen: self.seen.clone(),
-            outage: self.graph.context.outage.clone(),
+            outage: self.graph.context.frontier.outage.clone(),
             parts: self.graph.context.split.parts(),
             input_since: self.input_since.clone(),
             empty_nodes: empty.filter(|_| lacks_past_points).map(|(id, _)| id).collect(),
+            sources: self.known_sources(),
         };
         Snapshot { times, input, nodes: nodes.collect(), _sharing: self.account.sharing() }
     }
@@ -40,9 +42,10 @@ impl Task {
         if from.read::<usize>()? != self.graph.slots.len() {
             return Err(SnapshotError::OtherNodes);
         }
-        let InputState { seen, outage, parts, input_since, empty_nodes } = from.read()?;
+        let InputState { seen, outage, parts, input_since, empty_nodes, sources } = from.read()?;
+        self.restore_sources(sources);
         self.seen.restore(seen);
-        self.graph.context.outage = outage;
+        self.graph.context.frontier.outage = outage;
         self.graph.context.split = SplitPoints::new(parts, &self.plan);
         self.input_since = input_since;
         for (id, slot) in self.graph.slots.iter_mut().enumerate() {
@@ -53,7 +56,7 @@ impl Task {
             slot.info.is_empty = empty_nodes.contains(&id);
         }
         let resumption = Resumption { origin, taken: times.taken, now, groups: &from.groups };
-        self.graph.slots.iter_mut().for_each(|slot| slot.resume(&resumption));
+        self.resume(&resumption);
         self.forget_again(times.saved, now);
         // The clock that took the snapshot was ahead of this one.
         if let Some(step) = ClockStep::between(times.taken, now).filter(|step| step.is_back()) {
@@ -64,7 +67,24 @@ impl Task {
 
     /// Adapts the state to a gap from `taken` until `now`, which is not going to be filled.
     pub fn skip(&mut self, origin: SnapshotOrigin, taken: Time, now: Time) {
-        let resumption = Resumption { origin, taken, now, groups: &[] };
-        self.graph.slots.iter_mut().for_each(|slot| slot.resume(&resumption));
+        self.resume(&Resumption { origin, taken, now, groups: &[] });
+    }
+
+    pub(super) fn resume(&mut self, resumption: &Resumption<'_>) {
+        self.graph.slots.iter_mut().for_each(|slot| slot.resume(resumption));
+        if resumption.downtime().0 > 0 {
+            self.graph.context.frontier.resume(resumption.now);
+        }
+        self.graph.reset_timers(resumption.now);
+    }
+
+    pub(super) fn known_sources(&self) -> KnownSources {
+        self.graph.context.sources.as_ref().map_or_default(|sources| sources.known.clone())
+    }
+
+    pub(super) fn restore_sources(&mut self, known: KnownSources) {
+        if let Some(sources) = &mut self.graph.context.sources {
+            sources.known = known;
+        }
     }
 }

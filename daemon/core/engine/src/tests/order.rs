@@ -214,7 +214,7 @@ fn a_late_point_can_raise_a_level_but_moves_neither_for_nor_rate() {
         (THRESHOLD, "5: a/x=1@0 a/y=1@5; 20: a/x=9@23; 20: a/y=1@15", "9@23 (1 out-of-order)"),
         (THRESHOLD, "0: a=9@7200; 1: a=1@-86400", "9@7200 (1 out-of-order)"),
         (THRESHOLD, "0: a=9@0; 300: a=9@300; 360: a=1@-300; 420: a=1@-240", "9@0 (2 out-of-order)"),
-        (&held, "20: a=1@20; 21: a=9@5; 30: a=9@30", "(1 out-of-order)"),
+        (&held, "20: a=1@20; 21: a=9@5; 30: a=9@30; 40: a=1@40", "(1 out-of-order)"),
         (&held, "10: a=9@10; 11: a=1@5; 30: a=9@30", "9@30 (1 out-of-order)"),
         (rate, "10: a=10@10; 11: a=0@5; 20: a=30@20", "2@20 (1 out-of-order)"),
     ] {
@@ -230,7 +230,8 @@ fn a_result_waits_only_for_concurrent_series_or_for_the_lateness_of_the_script()
         (BY_HOST, turns, "2@20", 0),
         (BY_HOST, &steady("a/x=1 a/y=1", 0..30, 0), "4@20+30", 30),
         (ALL, &steady("a=1 b=1", 0..30, 0), "4@20+30", 30),
-        (ALL, "20: a=1@10 a=1@20; 20: b=1@10", "2@20+1", 0),
+        // Too few points to be sampled, so the frontier closes the last window.
+        (ALL, "20: a=1@10 a=1@20; 20: b=1@10", "2@20+1 1@40+40", 0),
         ("stream.lateness(1m)|from()", &steady("a=1 b=1", 0..30, 0), "4@20+60", 60),
         ("stream.lateness(1m)|from()", &(steady("a=1", 0..30, 0) + "70: a=5@15"), "7@20+60", 60),
         // These points are that old when they arrive.

@@ -295,10 +295,10 @@ fn mistakes_are_told_when_the_task_starts() {
     }
 }
 
-/// Tells a task what is known at this time about an outage from 01:00:30 to 01:04:10.
+/// Tells a task what is known at this time about an outage from 01:00:40 to 01:04:10.
 fn observe_outage(bench: &mut Bench, now: Time) {
     let end = Some(time("01:04:10")).filter(|end| *end <= now);
-    let outage = Outage { end, ..Outage::begin(time("01:00:30"), "refused".into()) };
+    let outage = Outage { end, ..Outage::begin(time("01:00:40"), "refused".into()) };
     bench.task.handle_outage(now, Some(&outage).filter(|outage| outage.since <= now), false);
 }
 
@@ -311,7 +311,7 @@ fn the_queries_of_an_outage_are_made_up() {
         (90, 0, "01:06:00", "0 3 4 5"),
         (3600, 12, "01:07:00", "0 1 2 3 4 5 6"),
         (3600, 100, "01:10:00", "0 1 2 3 9"),
-        (0, 0, "01:06:00", "0 5"),
+        (0, 0, "01:06:00", "0 4 5"),
     ] {
         let script = "batch|query('SELECT v FROM d.r.m').period(1m).every(1m).align()
             .groupBy('host')|alert().crit(lambda: \"v\" > 0).topic('x')";
@@ -321,7 +321,7 @@ fn the_queries_of_an_outage_are_made_up() {
             ..settings()
         };
         let mut bench = start(script, &settings).expect("it starts");
-        let mut now = time("00:59:30");
+        let mut now = time("00:59:40");
         let mut minutes = Vec::new();
         while wait(&bench.task, now) < time(until) {
             now = wait(&bench.task, now);
@@ -330,7 +330,7 @@ fn the_queries_of_an_outage_are_made_up() {
             bench.drain();
             let Some(token) = bench.open.pop() else { continue };
             let (_, end) = bench.log.rsplit_once("09T").expect("the end of the range");
-            let answer = if (time("01:00:30")..time("01:04:10")).contains(&now) {
+            let answer = if (time("01:00:40")..time("01:04:10")).contains(&now) {
                 Answer::Failed("refused".to_owned())
             } else {
                 minutes.push(end[4..5].to_owned());

@@ -14,6 +14,9 @@ use super::samples::{LIMIT, MINUTE, SECOND, Sample, Source, millis};
 const HOLE_WAIT: i64 = 10 * SECOND;
 const CLOCK_WAIT: i64 = MINUTE + HOLE_WAIT;
 
+/// The default, by which the frontier trails the clock.
+const LATENESS: i64 = 30 * SECOND;
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Rule {
     EachPoint,
@@ -31,10 +34,7 @@ pub(super) struct Script {
     pub(super) rule: Rule,
     /// The `stream.lateness()`, if any.
     pub(super) lateness: Option<i64>,
-    pub(super) has_barrier: bool,
 }
-
-pub(super) const BARRIER: &str = "|barrier().idle(1m)";
 
 /// A world without topic states or outages.
 pub(super) struct Nowhere;
@@ -90,14 +90,13 @@ impl Rule {
 
 impl Script {
     pub(super) fn plain(rule: Rule) -> Self {
-        Self { rule, lateness: None, has_barrier: false }
+        Self { rule, lateness: None }
     }
 
     pub(super) fn plan(self, source: &Source) -> Plan {
         let setting = self.lateness.map_or_default(|time| format!(".lateness({time}ms)"));
-        let barrier = if self.has_barrier { BARRIER } else { "" };
         let nodes = self.rule.nodes(source);
-        let script = format!("stream{setting}|from().groupBy('host'){barrier}{nodes}.topic('t')");
+        let script = format!("stream{setting}|from().groupBy('host'){nodes}.topic('t')");
         let definition = Definition {
             task_type: TaskType::Stream,
             vars: &BTreeMap::new(),
@@ -110,7 +109,7 @@ impl Script {
 
     /// The time that the settings may add to the delay of an event.
     pub(super) fn extra_wait(self) -> i64 {
-        self.lateness.unwrap_or(0) + if self.has_barrier { MINUTE } else { 0 }
+        self.lateness.unwrap_or(0)
     }
 }
 
@@ -180,13 +179,15 @@ impl<'a> Run<'a> {
         }
     }
 
-    /// The result of each window that a later sample ends.
+    /// The result of each window that a later sample ends, and the last one of a log. A window of a
+    /// log can also close when its end has passed.
     fn windows(&self, function: impl Fn(&[i64]) -> i64) -> Vec<Expected> {
-        let Source { samples, period, .. } = self.source;
+        let Source { samples, period, is_log, .. } = self.source;
         let windows: Vec<_> = samples.chunk_by(|a, b| a.time / period == b.time / period).collect();
         let result = |(n, window): (usize, &&[Sample])| {
             let later = windows[n + 1..].iter().copied().flatten();
-            let ended = later.map(|sample| sample.arrival).min()?;
+            let end = is_log.then(|| (window[0].time / period + 1) * period);
+            let ended = later.map(|sample| sample.arrival).chain(end).min()?;
             let values: Vec<_> = window.iter().map(|sample| sample.value).collect();
             Some((function(&values), ended))
         };
@@ -204,8 +205,9 @@ impl<'a> Run<'a> {
             let due = run[0].time + delay;
             let next = runs.get(n + 1).map(|good| good[0]);
             let firing = if *sends_only_changes {
-                next.is_none_or(|good| good.time > due)
-                    .then(|| (run[0].value, run[0].arrival + delay))
+                next.is_none_or(|good| good.time > due).then(|| {
+                    (run[0].value, run[0].arrival + delay + if delay > 0 { LATENESS } else { 0 })
+                })
             } else {
                 run.iter().find(|sample| sample.time >= due).map(|bad| (bad.value, bad.arrival))
             };
@@ -254,7 +256,11 @@ impl<'a> Run<'a> {
             self.source.samples.iter().find(|sample| sample.time - sample.stamp > MINUTE);
         let follows_step = set_back
             .is_some_and(|first| (first.arrival..first.arrival + MINUTE).contains(&arrival));
-        self.extra_wait + if follows_step { CLOCK_WAIT } else { HOLE_WAIT }
+        let is_window_of_log = self.source.is_log && matches!(self.rule, Rule::Sum | Rule::Max);
+        // The frontier trails by as much as the lines of a log are usually late.
+        let ages = self.source.samples.iter().map(|sample| sample.arrival - sample.stamp);
+        let delay = if is_window_of_log { ages.max().unwrap_or(0) } else { 0 };
+        self.extra_wait + delay + if follows_step { CLOCK_WAIT } else { HOLE_WAIT }
     }
 
     fn has_come(

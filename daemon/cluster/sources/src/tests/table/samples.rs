@@ -60,6 +60,8 @@ pub(super) struct Source {
     pub(super) is_split: bool,
     /// A value holds until the next sample.
     pub(super) sends_only_changes: bool,
+    /// The samples are events at random times.
+    pub(super) is_log: bool,
 }
 
 impl Source {
@@ -69,7 +71,16 @@ impl Source {
         for sample in &samples {
             writes.entry(sample.arrival).or_default().push(*sample);
         }
-        Self { name, samples, writes, period, pause, is_split: false, sends_only_changes: false }
+        Self {
+            name,
+            samples,
+            writes,
+            period,
+            pause,
+            is_split: false,
+            sends_only_changes: false,
+            is_log: false,
+        }
     }
 
     pub(super) fn last_arrival(&self) -> i64 {
@@ -178,11 +189,15 @@ pub(super) fn access_log(precision: i64) -> Source {
     let last = request(END + SECOND, LIMIT + 99, 0);
     let mut samples: Vec<_> = quick.chain(slow).chain([last]).collect();
     if precision > 1 {
-        return Source::new("an access log in whole seconds", samples, MINUTE, 10 * SECOND);
+        let source = Source::new("an access log in whole seconds", samples, MINUTE, 10 * SECOND);
+        return Source { is_log: true, ..source };
     }
     samples.sort_by_key(|sample| sample.stamp);
     samples.dedup_by_key(|sample| sample.stamp);
-    Source::new("an access log with unique times", samples, MINUTE, 10 * SECOND)
+    Source {
+        is_log: true,
+        ..Source::new("an access log with unique times", samples, MINUTE, 10 * SECOND)
+    }
 }
 
 /// Five minutes at once, ten minutes late, and newest first.

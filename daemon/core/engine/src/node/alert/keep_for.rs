@@ -12,7 +12,7 @@ use crate::snapshot::codec::codec;
 pub(super) struct Kept {
     /// For INFO, WARNING and CRITICAL: the time since which the conditions have given a lower one.
     since: [Option<Time>; 3],
-    /// After a `barrier`: the last point, whose values hold until the next one.
+    /// The last point, if the alert can recover without another one.
     pub(super) point: Option<GroupedPoint>,
 }
 

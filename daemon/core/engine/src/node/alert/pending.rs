@@ -15,7 +15,7 @@ pub(super) struct Pending {
     /// For INFO, WARNING and CRITICAL: the time since which the conditions have given that level or
     /// a higher one.
     since: [Option<Time>; 3],
-    /// After a `barrier`: the last point, whose values hold until the next one.
+    /// The last point, if its values hold until the next one.
     pub(super) point: Option<GroupedPoint>,
 }
 
@@ -52,7 +52,7 @@ pub(super) struct Presence {
 
 codec!(Presence { first, last });
 
-fn seconds(nanoseconds: i64) -> u32 {
+pub(super) fn seconds(nanoseconds: i64) -> u32 {
     u32::try_from(nanoseconds.max(0) / 1_000_000_000).unwrap_or(u32::MAX)
 }
 

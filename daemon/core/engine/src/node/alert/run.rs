@@ -26,6 +26,7 @@ mod publish;
 pub(super) mod refresh;
 mod rejected;
 mod shared_ids;
+mod silence;
 mod topics;
 mod withheld;
 
@@ -143,25 +144,39 @@ impl AlertNode {
         let point = grouped.view();
         let is_late = states.is_late(point, evaluator, out.timing());
         let subject = Subject { point, batch: None, is_late };
-        let Some(slot) = states.slot_mut(point, evaluator, out) else { return };
+        let Some((tracked, shared)) = states.tracked_mut(point, evaluator, out) else { return };
 
-        let judgement = evaluator.judge(point, slot, point, out);
+        let judgement = evaluator.judge(point, &mut tracked.slot, point, out);
         // The count of a `deadman` that has had no points lacks all tags.
         if self.is_observer && !point.tags.is_empty() {
             Mistakes::note_judgement(&mut self.mistakes, point.group, out);
         }
         let Some(judgement) = judgement else { return };
 
+        let has_timers = evaluator.silence.is_some() && !is_late;
+        if has_timers {
+            evaluator.note_judgement(tracked, shared, point, judgement, out);
+        }
+
         // Most alerts have no state, because they are OK and stay OK.
+        let slot = &mut tracked.slot;
         if slot.is_some() {
             let had_timer = has_timer(slot);
+            let had_point = silence::has_point(slot);
             if let Some(event) = evaluator.advance(slot, Input::Judged(judgement), subject, out) {
                 evaluator.forward(grouped, &event, out);
             }
-            if self.follows_barriers && !is_late {
+            if (self.follows_barriers || has_timers) && !is_late {
                 barrier::remember(slot, grouped, judgement);
             }
-            if had_timer != has_timer(slot) {
+            let has_turned = had_timer != has_timer(slot);
+            if has_timers {
+                evaluator.drop_passing_value(tracked, *shared, out);
+                if had_point || silence::has_point(&tracked.slot) {
+                    self.set_timer(point.group, out);
+                }
+            }
+            if has_turned {
                 self.note_turn(point, out);
             }
         }
@@ -206,7 +221,8 @@ fn has_timer(slot: &StateSlot) -> bool {
     slot.as_ref().is_some_and(|state| state.pending.is_some())
 }
 
-// `DeadmanNode` wraps this node, so a method that is added here must be forwarded there.
+// `DeadmanNode` wraps this node, so a method that is added here must be forwarded there. Only
+// the timers of groups need not, because its counts never stop.
 impl RunningNode for AlertNode {
     fn point(&mut self, point: &GroupedPoint, out: &mut Out<'_>) {
         self.note_data(&point.group, point.point.time, out);
@@ -230,6 +246,7 @@ impl RunningNode for AlertNode {
     }
 
     fn delete_group(&mut self, group: &Group, out: &mut Out<'_>) {
+        out.set_timer(group, None);
         self.expiry.iter_mut().for_each(|expiry| expiry.remove(group));
         self.evaluator.shared_tags.iter_mut().for_each(|shared| shared.remove(group));
         if let Some(mistakes) = &mut self.mistakes {
@@ -247,6 +264,17 @@ impl RunningNode for AlertNode {
 
     fn wake(&mut self, out: &mut Out<'_>) {
         self.expire(out);
+    }
+
+    fn pass_silence(&mut self, group: &Group, due: Time, out: &mut Out<'_>) {
+        self.among_groups(group, |node| node.complete_waits(group, due, out));
+    }
+
+    fn set_timers(&mut self, out: &mut Out<'_>) {
+        let waiting = self.states.iter().filter(|(_, tracked)| silence::has_point(&tracked.slot));
+        for group in waiting.map(|(group, _)| group.clone()).collect::<Vec<_>>() {
+            self.set_timer(&group, out);
+        }
     }
 
     fn clock_stepped(&mut self, step: ClockStep) {

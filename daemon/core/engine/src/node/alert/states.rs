@@ -11,6 +11,7 @@ use super::keep_for::Kept;
 use super::last_data::LastData;
 use super::level_tracker::LevelTracker;
 use super::pending::{Pending, Presence};
+use super::repeats::{Repeats, SharedRepeats};
 use super::run::Evaluator;
 use super::run::refresh::LastText;
 use super::templates::GroupTexts;
@@ -83,9 +84,10 @@ pub(super) struct Tracked {
     /// False while the state is new or comes from the disk. The topics have its level then.
     pub(super) has_level: bool,
     presence: Presence,
+    pub(super) repeats: Repeats,
 }
 
-codec!(Tracked { slot, has_level, presence });
+codec!(Tracked { slot, has_level, presence, repeats });
 
 impl Tracked {
     /// The level that topics and receivers should have. `None` while that is unknown, or while
@@ -105,6 +107,7 @@ pub(super) struct States {
     groups: Groups<Tracked>,
     /// By alert id, for data whose id is not determined by its group.
     ids: Option<Box<Groups<StatesById>>>,
+    pub(super) repeats: SharedRepeats,
 }
 
 impl Tracked {
@@ -118,7 +121,7 @@ impl Tracked {
 
 type StatesById = FxHashMap<Str, Tracked>;
 
-codec!(States { name, groups, ids });
+codec!(States { name, groups, ids, repeats });
 
 impl States {
     /// Returns the state for the alert id of this data. An interruption before the data resets
@@ -129,6 +132,17 @@ impl States {
         node: &Evaluator,
         out: &mut Out<'_>,
     ) -> Option<&mut StateSlot> {
+        self.tracked_mut(point, node, out).map(|(tracked, _)| &mut tracked.slot)
+    }
+
+    /// Like [`Self::slot_mut`], with what else is known about the alert and its node.
+    #[inline]
+    pub(super) fn tracked_mut(
+        &mut self,
+        point: PointView<'_>,
+        node: &Evaluator,
+        out: &mut Out<'_>,
+    ) -> Option<(&mut Tracked, &mut SharedRepeats)> {
         let first = self.name.get_or_insert_with(|| point.name.clone());
         let id = (!node.templates.group_determines_id(point, first)).then(|| node.id(point));
         let has_level = self.entry(point.group, id.clone()).has_level;
@@ -143,7 +157,7 @@ impl States {
         // other one, which sends only changes and would not raise it again.
         let reads_topics = !has_level
             && !node.other_owner(point, out).is_some_and(|owner| self.is_firing_or_pending(&owner));
-        let tracked = self.entry(point.group, id);
+        let tracked = entry(&mut self.groups, &mut self.ids, point.group, id);
         tracked.has_level = true;
         if reads_topics {
             node.read_topics(&mut tracked.slot, point, out);
@@ -152,21 +166,17 @@ impl States {
             && delay.is_interrupted(&mut tracked.presence, out.plausible(point.time))
             && let Some(state) = &mut tracked.slot
         {
-            state.pending = None;
+            // A sensor that reports changes has no interruptions.
+            state.pending.take_if(|pending| node.silence.is_none() || pending.point.is_none());
         }
-        Some(&mut tracked.slot)
+        Some((tracked, &mut self.repeats))
     }
 
     /// Returns the state of an alert id, and creates it if it is new. `id` is `None` if the group
     /// determines it.
     #[inline]
     fn entry(&mut self, group: &Group, id: Option<Str>) -> &mut Tracked {
-        let Some(id) = id else { return self.groups.entry(group, Tracked::default) };
-        let ids = self.ids.get_or_insert_default().entry(group, FxHashMap::default);
-        if ids.len() >= MAX_IDS && !ids.contains_key(&id) {
-            ids.clear();
-        }
-        ids.entry(id).or_default()
+        entry(&mut self.groups, &mut self.ids, group, id)
     }
 
     /// The state for the alert id of this data, if there is one.
@@ -292,4 +302,20 @@ impl States {
     fn ids(&self) -> impl Iterator<Item = (&Group, &StatesById)> {
         self.ids.iter().flat_map(|groups| groups.iter())
     }
+}
+
+/// [`States::entry`], for a caller that borrows the other fields, too.
+#[inline]
+fn entry<'a>(
+    groups: &'a mut Groups<Tracked>,
+    ids: &'a mut Option<Box<Groups<StatesById>>>,
+    group: &Group,
+    id: Option<Str>,
+) -> &'a mut Tracked {
+    let Some(id) = id else { return groups.entry(group, Tracked::default) };
+    let ids = ids.get_or_insert_default().entry(group, FxHashMap::default);
+    if ids.len() >= MAX_IDS && !ids.contains_key(&id) {
+        ids.clear();
+    }
+    ids.entry(id).or_default()
 }

@@ -8,7 +8,9 @@ use model::{Duration, Time};
 
 use super::Next;
 use super::schedule::Schedule;
+use crate::Rollout;
 use crate::graph::{Out, Sending};
+use crate::node::StartContext;
 
 /// How often the node checks whether an outage has ended.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -21,6 +23,9 @@ const BUDGET: Duration = Duration::from_secs(300);
 pub(super) struct Recovery {
     /// See [`crate::Plan::writer_delay`].
     writer_delay: Duration,
+    /// See [`super::QueryDefinition::delay`].
+    delay: Duration,
+    rollout: Rollout,
     /// Older queries are not made up.
     max_age: Duration,
     /// While queries are made up: when the [`BUDGET`] is spent.
@@ -28,8 +33,28 @@ pub(super) struct Recovery {
 }
 
 impl Recovery {
-    pub(super) fn new(writer_delay: Duration, max_age: Duration) -> Self {
-        Self { writer_delay, max_age, deadline: None }
+    pub(super) fn new(
+        delay: Duration,
+        StartContext { plan, settings, .. }: &StartContext<'_>,
+    ) -> Self {
+        Self {
+            writer_delay: plan.writer_delay(settings),
+            delay,
+            rollout: settings.rollout.clone(),
+            max_age: settings.catch_up,
+            deadline: None,
+        }
+    }
+
+    /// How long after its scheduled time a query runs. Members must query together, or they would get
+    /// different rows.
+    pub(super) fn delay(&self) -> Duration {
+        if self.rollout.is_complete() { self.delay } else { Duration(0) }
+    }
+
+    /// The scheduled time of a query that runs `now`.
+    pub(super) fn last_due(&self, now: Time) -> Time {
+        now.minus(self.delay())
     }
 
     pub(super) fn is_making_up(&self) -> bool {
@@ -68,7 +93,7 @@ impl Recovery {
         if was_live && self.max_age.0 > 0 && out.outage(sent).is_some() {
             return Next::Influxdb { tick, check_at: out.now() };
         }
-        latest(schedule, tick, out.now())
+        latest(schedule, tick, self.last_due(out.now()))
     }
 
     /// Begins with the query for `tick` if InfluxDB has been back for long enough.
@@ -96,7 +121,7 @@ impl Recovery {
     ) -> Next {
         let now = out.now();
         if let Some(deadline) = self.deadline.take()
-            && let Some(missed) = schedule.after(tick).filter(|next| *next <= now)
+            && let Some(missed) = schedule.after(tick).filter(|next| *next <= self.last_due(now))
         {
             if now < deadline {
                 self.deadline = Some(deadline);
@@ -106,7 +131,7 @@ impl Recovery {
                 "skipped the queries since {missed}: InfluxDB is too slow for the task to catch up"
             ));
         }
-        latest(schedule, tick, now)
+        latest(schedule, tick, self.last_due(now))
     }
 }
 

@@ -10,6 +10,10 @@ pub(super) struct Select {
     pub(super) text: String,
     /// `SELECT … FROM …`
     head: String,
+    /// The text after `FROM`.
+    pub(super) measurements: String,
+    /// `None` unless the statement only counts or sums the points of its measurements.
+    pub(super) totals: Option<Totals>,
     /// The text after `WHERE`; may be empty.
     condition: String,
     /// `fill(…)`; may be empty.
@@ -18,6 +22,13 @@ pub(super) struct Select {
     tail: String,
     /// Database and retention policy of each measurement; empty if the statement omits them.
     pub(super) sources: Vec<(String, String)>,
+}
+
+/// The functions of a statement that is zero for a range without points.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Totals {
+    OnlyCounts,
+    WithSums,
 }
 
 /// The maximum nesting of parentheses. Subqueries are parsed recursively.
@@ -106,6 +117,9 @@ impl Select {
         Ok(Self {
             text: text[tokens[0].start..end].to_owned(),
             head: text[tokens[0].start..head_end].trim().to_owned(),
+            measurements: cut("FROM", 1).to_owned(),
+            totals: totals(text, tokens.get(1..clauses[from].1).unwrap_or_default())
+                .filter(|_| measurements.iter().all(|token| token.kind != TokenKind::Symbol('('))),
             condition: cut("WHERE", 1).to_owned(),
             fill: cut("FILL", 0).to_owned(),
             tail: tail.map_or("", |(_, at)| text[tokens[*at].start..end].trim()).to_owned(),
@@ -146,6 +160,27 @@ fn clauses(text: &str, tokens: &[Token]) -> Result<Vec<(&'static str, usize)>, S
         }
     }
     if depth > 0 { Err(unexpected(text, None, ")")) } else { Ok(found) }
+}
+
+/// Judges the columns between `SELECT` and `FROM`.
+fn totals(text: &str, columns: &[Token]) -> Option<Totals> {
+    let is_word = |token: &Token, name: &str| word(text, token).eq_ignore_ascii_case(name);
+    let of_column = |column: &[Token]| {
+        let call = match column {
+            [call @ .., keyword, _] if is_word(keyword, "AS") => call,
+            call => call,
+        };
+        // Anything after the call, as in `count(a) / count(b)`, may make the result something else.
+        let closes = |token: &&Token| token.kind == TokenKind::Symbol(')');
+        let has_rest = call.iter().skip_while(|token| !closes(token)).any(|token| !closes(&token));
+        match call.first().filter(|_| call.len() > 1 && !has_rest)? {
+            function if is_word(function, "count") => Some(Totals::OnlyCounts),
+            function if is_word(function, "sum") => Some(Totals::WithSums),
+            _ => None,
+        }
+    };
+    let all = columns.split(|token| token.kind == TokenKind::Symbol(',')).map(of_column);
+    all.collect::<Option<Vec<_>>>()?.into_iter().max()
 }
 
 /// Returns the databases and retention policies after `FROM`, including those of subqueries.
@@ -306,6 +341,22 @@ mod tests {
             select.statement("RANGE", "", "fill(2)"),
             "SELECT v FROM d.r.m WHERE RANGE fill(2)"
         );
+    }
+
+    #[test]
+    fn only_plain_counts_and_sums_are_totals() {
+        for (select, expect) in [
+            ("count(v) FROM d.r.m", Some(Totals::OnlyCounts)),
+            ("COUNT(distinct(v)) AS n, count(*) FROM d.r.m", Some(Totals::OnlyCounts)),
+            ("count(v), sum(\"a b\") as \"s\" FROM d.r.m", Some(Totals::WithSums)),
+            ("count(v), mean(v) FROM d.r.m", None),
+            ("sum(a) / sum(b) FROM d.r.m", None),
+            ("count(v) + 1 FROM d.r.m", None),
+            ("count FROM d.r.m", None),
+            ("count(v) FROM (SELECT v FROM d.r.m)", None),
+        ] {
+            assert_eq!(Select::parse(&format!("SELECT {select}")).expect(select).totals, expect);
+        }
     }
 
     #[test]

@@ -3,11 +3,11 @@
 //! With `fill(NUMBER)`, a group that had rows before and has none now gets rows with that number.
 //! InfluxDB itself fills a series only if the time range contains one of its points.
 
-use model::{Batch, BatchPoint, Dbrp, Dimensions, Duration, Fields, Str, Time};
+use model::{Batch, BatchPoint, Dbrp, Dimensions, Duration, Fields, Group, Str, Time};
 use tick::Value;
 
 use super::QueryDefinition;
-use super::select::Select;
+use super::select::{Select, Totals};
 use crate::effect::Query;
 use crate::group::Groups;
 use crate::node::ensure;
@@ -16,7 +16,7 @@ use crate::size::{Allowance, TooLarge};
 use crate::snapshot::codec::codec;
 
 /// Maximum number of groups that are filled.
-const MAX_GROUPS: usize = 10_000;
+pub(super) const MAX_GROUPS: usize = 10_000;
 
 /// Consecutive queries for which a group is filled. After that, it is considered gone.
 const MAX_FILLED: usize = 1_000;
@@ -114,7 +114,7 @@ impl Statement {
     }
 
     /// The half-open time range of the query at `tick`.
-    fn range(&self, tick: Time) -> (Time, Time) {
+    pub(super) fn range(&self, tick: Time) -> (Time, Time) {
         let stop = tick.minus(self.definition.offset);
         (stop.minus(self.definition.period), stop)
     }
@@ -189,13 +189,37 @@ impl Statement {
         let mut allowance = self.allowance;
         allowance.spend(rows.saturating_mul(missing().count() * size_of::<BatchPoint>()))?;
         for (group, Filled { name, fields, .. }) in missing() {
-            let name = name.clone();
-            let tags = group.tags();
-            let row = |time| BatchPoint { fields: fields.clone(), tags: tags.clone(), time };
-            let points = self.row_times(tick).map(row).collect();
-            batches.push(self.batch(Series { name, tags: tags.clone(), points }, tick));
+            batches.push(self.constant_batch(name, group, fields, tick));
         }
         Ok(())
+    }
+
+    /// The result of a group if all its rows have these fields.
+    pub(super) fn constant_batch(
+        &self,
+        name: &Str,
+        group: &Group,
+        fields: &Fields,
+        tick: Time,
+    ) -> Batch {
+        let tags = group.tags();
+        let row = |time| BatchPoint { fields: fields.clone(), tags: tags.clone(), time };
+        let points = self.row_times(tick).map(row).collect();
+        self.batch(Series { name: name.clone(), tags: tags.clone(), points }, tick)
+    }
+
+    /// Returns `None` unless the statement is zero for a range without points, and has no `fill`.
+    pub(super) fn totals(&self) -> Option<Totals> {
+        self.select.totals.filter(|_| self.fill.is_empty())
+    }
+
+    /// A query for the last points of each series, whatever the statement's own condition is.
+    pub(super) fn last_points(&self, condition: &str, limit: usize) -> Query {
+        let measurements = &self.select.measurements;
+        let statement = format!(
+            "SELECT * FROM {measurements} WHERE {condition} GROUP BY * ORDER BY time DESC LIMIT {limit}"
+        );
+        Query { influxdb: self.definition.cluster.clone(), statement }
     }
 
     /// The times that the rows of an aggregating query at `tick` have.

@@ -27,6 +27,7 @@ pub(super) fn read_input(from: &mut Decoder<'_>) -> Decoded<InputState> {
         parts: from.read()?,
         input_since: from.read()?,
         empty_nodes: Vec::new(),
+        sources: from.read()?,
     })
 }
 

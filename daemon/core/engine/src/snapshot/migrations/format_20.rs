@@ -1,6 +1,14 @@
 //! The snapshots of commit 1e35d81a, which have no list of versions.
 
+use crate::snapshot::codec::{Decoded, Decoder};
+
 pub(super) const FORMAT: u8 = 20;
 
 pub(super) const VERSIONS: &[(&str, usize)] =
     &[("times", 2), ("input", 2), ("seen", 2), ("lag", 2), ("next-query", 2)];
+
+/// Reads a part that this release didn't save at all.
+#[expect(clippy::unnecessary_wraps, reason = "all readers have one type")]
+pub(super) fn read_absent<T: Default>(_: &mut Decoder<'_>) -> Decoded<T> {
+    Ok(T::default())
+}

@@ -108,8 +108,7 @@ impl Walk<'_, '_> {
             return Some(not_firing(Cause::Pending, &why));
         }
         let why = format!("the alert becomes {level} with the next point that meets its condition");
-        let advice =
-            "If the source only reports changes, put |barrier().idle(1m) before the alert.";
+        let advice = "A sensor that reports changes needs no further point: its alert follows after the lateness.";
         Some(not_firing(Cause::Pending, &why).with_detail(advice))
     }
 
@@ -216,7 +215,8 @@ impl Walk<'_, '_> {
 }
 
 const LATE_ROWS: &str = "these rows weren't returned when the task ran the query";
-const ADD_OFFSET: &str = "If points reach InfluxDB late, add .offset() to the query.";
+const ADD_OFFSET: &str =
+    "If points reach InfluxDB later than [task] lateness, add .offset() to the query.";
 
 /// The first sentence about a firing alert.
 fn firing(active: &ActiveAlert, since: &str) -> Verdict {

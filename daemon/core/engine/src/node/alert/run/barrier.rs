@@ -1,5 +1,5 @@
-//! Lets the time of `.for()` and `.keepFor()` pass at a barrier, for a source that sends a point
-//! only when its value changes.
+//! Lets the time of `.for()` and `.keepFor()` pass without a point: at a barrier, or when a group
+//! is [silent](super::silence).
 
 use model::{BatchPoint, Time};
 
@@ -39,7 +39,7 @@ impl Evaluator {
     }
 
     /// The last point of a waiting alert, moved to the time at which the next level is due.
-    fn next_due(&self, slot: &StateSlot) -> Option<(GroupedPoint, Judgement)> {
+    pub(super) fn next_due(&self, slot: &StateSlot) -> Option<(GroupedPoint, Judgement)> {
         let state = slot.as_ref()?;
         let (last, time, level) = if let Some(kept) = &state.kept {
             (kept.point.as_ref()?, self.keeping.as_ref()?.due(kept)?, kept.judged())

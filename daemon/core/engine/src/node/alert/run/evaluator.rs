@@ -22,6 +22,7 @@ use crate::node::alert::states::{AlertState, StateSlot};
 use crate::node::alert::templates::{GroupTexts, TemplateData, Templates};
 use crate::node::alert::{Alert, handlers};
 use crate::node::{StartContext, ensure};
+use crate::plan::AlertSilence;
 use crate::size;
 use crate::snapshot::codec::plain_codec;
 
@@ -36,6 +37,8 @@ pub(in crate::node::alert) struct Evaluator {
     blank: Box<ConditionState>,
     pub(in crate::node::alert) delay: Option<Delay>,
     pub(super) keeping: Option<Keeping>,
+    /// `None` if only points and barriers let the time of `delay` and `keeping` pass.
+    pub(in crate::node::alert) silence: Option<AlertSilence>,
     /// `None` until the node observes a point.
     pub(super) shared_tags: Option<Box<SharedTags>>,
     pub(super) rules: Rules,
@@ -91,6 +94,7 @@ impl Evaluator {
             blank: Box::default(),
             delay: alert.delay.map(|duration| Delay { duration, is_used }),
             keeping: alert.keep.map(|duration| Keeping { duration, is_used }),
+            silence: start.plan.alert_silence(start.name).filter(|_| start.lateness().0 > 0),
             shared_tags: None,
             rules,
             templates,

@@ -15,6 +15,9 @@ impl AlertNode {
     /// Notes that a group has data, which restarts its timer.
     #[inline]
     pub(super) fn note_data(&mut self, group: &Group, time: Time, out: &Out<'_>) {
+        if out.is_silence() {
+            return;
+        }
         if self.rejections.is_some() {
             self.note_accepted(group);
         }

@@ -56,8 +56,8 @@ impl AlertNode {
         let waiting =
             states.filter_map(|state| self.evaluator.waits_for_point(state, now)).min()?;
         Some(format!(
-            "{waiting} is pending, but no more points have arrived. If the source only reports \
-             changes, add |barrier().idle(1m) before the alert"
+            "{waiting} is pending, but no more points have arrived. If its last value still \
+             holds, add |barrier().idle(1m) before the alert"
         ))
     }
 

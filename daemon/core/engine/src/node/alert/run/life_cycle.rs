@@ -28,6 +28,7 @@
 //!
 //! [long interruption]: crate::node::alert::pending::Delay::is_interrupted
 
+use std::cmp::Ordering;
 use std::sync::Arc;
 
 use alert::{Body, Level};
@@ -69,8 +70,8 @@ impl AlertState {
 /// What moves an alert through its life cycle.
 #[derive(Clone, Copy)]
 pub(super) enum Input {
-    /// The conditions have judged a point or a batch. A [barrier](super::barrier) repeats the last
-    /// judgement when a timer is due.
+    /// The conditions have judged a point or a batch. A [timer](super::barrier) repeats the last
+    /// judgement when it is due.
     Judged(Judgement),
     End(Ending),
 }
@@ -114,7 +115,7 @@ impl Evaluator {
         if level != Level::Ok && current.max(state.tracker.published()) == Level::Ok {
             state.gained = self.gained_tags(point);
         }
-        if !self.admits(current, level, subject, out) {
+        if !self.admits(current, level, subject, out) || ignores_silence(state, level, point, out) {
             return None;
         }
 
@@ -210,4 +211,15 @@ impl Evaluator {
             out.note_recovered(&self.task, id, &|| ended.explain(&self.alert));
         }
     }
+}
+
+/// True for a result for a time without points, unless it ends something. It can also raise the level
+/// of a rule without groups. With groups, it would page for each one that has gone.
+fn ignores_silence(state: &AlertState, judged: Level, point: PointView<'_>, out: &Out<'_>) -> bool {
+    out.is_silence()
+        && match judged.cmp(&state.tracker.level()) {
+            Ordering::Less => false,
+            Ordering::Equal => state.pending.is_none() && state.kept.is_none(),
+            Ordering::Greater => !point.group.tags().is_empty(),
+        }
 }

@@ -1,0 +1,106 @@
+//! Fires the timers of groups, and passes on what nodes conclude from a lack of points.
+
+use model::{Duration, Group, Time};
+
+use super::{Graph, Limited, Out, Slot};
+use crate::source::Sources;
+use crate::task::{NoTopics, TimeSlice, World};
+use crate::timers::{Basis, Timer};
+
+impl Graph {
+    /// The wall-clock time at which the frontier reaches the first timer of a group.
+    pub(crate) fn next_timer(&self) -> Option<Timer> {
+        let frontier = &self.context.frontier;
+        let timer = self.context.timers.first().filter(|_| frontier.is_shared())?;
+        Some(Timer { due: frontier.releases(timer.due)?, ..timer })
+    }
+
+    /// The wall-clock time at which to wake a node.
+    pub(crate) fn wake_time(&self, slot: &Slot) -> Option<Time> {
+        let frontier = &self.context.frontier;
+        let due = slot.node.wakes_at()?;
+        let waits = slot.node.follows_frontier() && frontier.is_shared();
+        if waits { frontier.releases(due) } else { Some(due) }
+    }
+
+    /// Fires the timers of groups that are due by `until`, for one time slice.
+    pub(crate) fn fire_timers(&mut self, until: Time, world: &dyn World) {
+        let mut slice = None;
+        while self.next_timer().is_some_and(|timer| timer.due <= until)
+            && let Some(Timer { due, .. }) = self.context.timers.first()
+            && let Some((id, group)) = self.context.timers.pop()
+        {
+            // The group isn't silent if some of its points are still on their way to the node.
+            let stages = self.slots[..=id].iter().flat_map(Slot::stages);
+            if let Some(release) = stages.filter_map(|stage| stage.last_release(&group)).max() {
+                let due = release.max(until.plus(Duration(1)));
+                self.context.timers.set(id, &group, Some(Timer { due, basis: Basis::OtherPoints }));
+            } else {
+                let (node, mut out) = self.node(id, world);
+                node.pass_silence(&group, due, &mut out);
+            }
+            if slice.get_or_insert_with(|| TimeSlice::begin(world)).is_over(world) {
+                return;
+            }
+        }
+    }
+
+    /// Sets all timers anew, after the nodes or the sources have got another state.
+    pub(crate) fn reset_timers(&mut self, now: Time) {
+        self.context.timers = <_>::default();
+        if self.context.sources.is_some() {
+            self.context.now = now;
+            for id in 0..self.slots.len() {
+                let (node, mut out) = self.node(id, &NoTopics);
+                node.set_timers(&mut out);
+            }
+        }
+    }
+
+    /// The time of the last call.
+    pub(crate) fn now(&self) -> Time {
+        self.context.now
+    }
+}
+
+impl Out<'_> {
+    pub(crate) fn sources(&self) -> Option<&Sources> {
+        self.context.sources.as_deref()
+    }
+
+    /// The wall-clock time at which the frontier passes an arrival, if there is no outage.
+    pub(crate) fn frontier_at(&self, arrival: Time) -> Time {
+        arrival.plus(self.context.frontier.lateness())
+    }
+
+    /// Replaces the timer of a group: see [`crate::node::RunningNode::pass_silence`].
+    pub(crate) fn set_timer(&mut self, group: &Group, timer: Option<Timer>) {
+        self.context.timers.set(self.info.id, group, timer);
+    }
+
+    /// False while older members run the task, too. They raise no events for silence.
+    pub(crate) fn acts_on_silence(&self) -> bool {
+        self.context.frontier.is_shared()
+    }
+
+    /// Emits results for a time in which a group has had no points. They reach only alerts, and are
+    /// neither written nor counted.
+    pub(crate) fn silence(&mut self, emit: impl FnOnce(&mut Self)) {
+        let limited = self.context.limited.replace(Limited::Silence);
+        let filled = std::mem::replace(&mut self.context.filled, true);
+        emit(self);
+        self.context.filled = filled;
+        self.context.limited = limited;
+    }
+
+    /// True if the current message comes from [`Out::silence`].
+    pub(crate) fn is_silence(&self) -> bool {
+        self.context.limited == Some(Limited::Silence)
+    }
+
+    /// True if an alert of this group is firing or pending in a later node.
+    pub(crate) fn has_active_alert(&self, group: &Group) -> bool {
+        let mut nodes = self.tail.iter().filter(|slot| slot.info.gets_silence);
+        nodes.any(|slot| slot.node.needs_group(group))
+    }
+}

@@ -1,0 +1,211 @@
+//! Decides which nodes act when a group's next point doesn't come.
+//!
+//! A window or an alert does so if the nodes before it pass on the series of the task's input, so
+//! that [`Sources`] describes them. After a `barrier`, the script has decided what silence means.
+
+use model::{Duration, Str};
+
+use super::tags::condition_of;
+use super::{Plan, PlannedNode};
+use crate::group::Grouping;
+use crate::node::Edge;
+use crate::node::alert::Alert;
+use crate::node::from::FromDefinition;
+use crate::source::Sources;
+use crate::task::Settings;
+
+/// The nodes whose result holds for as long as the value of their point does.
+const HOLDING: [&str; 9] =
+    ["stream", "from", "where", "eval", "default", "groupby", "sideload", "log", "http_out"];
+
+/// The other nodes that emit one point for each point of a series.
+const FOLLOWING: [&str; 4] = ["derivative", "difference", "state_count", "state_duration"];
+
+/// The nodes, other than aggregates, through which silence may pass on its way to an alert.
+const PASSING: [&str; 7] =
+    ["where", "eval", "default", "sideload", "http_out", "state_count", "state_duration"];
+
+/// The nodes that send or store a result, and keep nothing that a second one would spoil.
+const OUTPUTS: [&str; 4] = ["alert", "influxdb_out", "http_post", "log"];
+
+/// How an alert's timers run without points. `.keepFor()` always does.
+#[derive(Clone, Copy)]
+pub(crate) struct AlertSilence {
+    /// True if its last point stays valid until the next one, so that `.for()` can run.
+    pub(crate) holds_values: bool,
+    /// See [`Plan::time_precision`].
+    pub(crate) precision: Duration,
+}
+
+/// How a window closes without points.
+#[derive(Clone, Copy)]
+pub(crate) struct WindowSilence {
+    /// True if it counts or sums the points that pass a filter. Those may stop while their series
+    /// goes on.
+    pub(crate) counts_matches: bool,
+    /// True if the other series of a group also show that its host is alive.
+    pub(crate) trusts_group: bool,
+    /// See [`Plan::time_precision`].
+    pub(crate) precision: Duration,
+    pub(crate) readers: Option<SilenceReaders>,
+}
+
+/// The alerts that get the results of a node for a time without points.
+#[derive(Clone, Copy)]
+pub(crate) struct SilenceReaders {
+    /// Their longest `.for()` or `.keepFor()`.
+    pub(crate) wait: Duration,
+    /// True if one of them may fire for a low value.
+    pub(crate) has_lower_limit: bool,
+}
+
+impl Plan {
+    /// Returns `None` if no node of the task needs them.
+    pub(crate) fn sources_to_describe(&self, settings: &Settings) -> Option<Sources> {
+        let lateness = self.lateness(settings);
+        let has_timers = |node: &PlannedNode| {
+            self.alert_silence_of(node).is_some() || self.closes_without_points(node)
+        };
+        (lateness.0 > 0 && self.nodes.iter().any(has_timers)).then(|| {
+            let timed = self.nodes.iter().filter(|node| has_timers(node));
+            let mut groupings: Vec<_> = timed.filter_map(|node| self.group_tags(node)).collect();
+            groupings.sort();
+            groupings.dedup();
+            let waits = self.all::<Alert>().map(Alert::longest_wait);
+            let span = waits.max().unwrap_or_default().0.saturating_add(self.longest_span().0);
+            let max_bytes = settings.budget.limit() / 16;
+            Sources::new(groupings, lateness, Duration(span), max_bytes)
+        })
+    }
+
+    fn follows_series(&self, node: &PlannedNode) -> bool {
+        let is_passing = |label| HOLDING.contains(&label) || FOLLOWING.contains(&label);
+        self.chain_before(node).all(|before| is_passing(before.kind.label))
+            && self.chain_before(node).last().is_some_and(|root| root.kind.label == "stream")
+    }
+
+    pub(crate) fn alert_silence(&self, name: &str) -> Option<AlertSilence> {
+        self.alert_silence_of(self.node_named(name)?)
+    }
+
+    fn alert_silence_of(&self, node: &PlannedNode) -> Option<AlertSilence> {
+        node.get::<Alert>().filter(|alert| alert.longest_wait().0 > 0)?;
+        let holds = |before: &PlannedNode| {
+            HOLDING.contains(&before.kind.label) && !before.has_stateful_lambda
+        };
+        self.follows_series(node).then(|| AlertSilence {
+            holds_values: !node.has_stateful_lambda && self.chain_before(node).all(holds),
+            precision: self.time_precision(&node.name),
+        })
+    }
+
+    fn closes_without_points(&self, node: &PlannedNode) -> bool {
+        let is_positive = |time: Option<Duration>| time.is_some_and(|time| time.0 > 0);
+        node.kind.label == "window"
+            && is_positive(node.definition.period())
+            && is_positive(node.definition.interval())
+            && self.follows_series(node)
+            && self.accepts_corrections(node)
+    }
+
+    /// True if a second, more complete result of a node does no harm. It would in a total or a join.
+    fn accepts_corrections(&self, node: &PlannedNode) -> bool {
+        let mut links = node.children.to_vec();
+        while let Some(link) = links.pop() {
+            let later = &self.nodes[link.node];
+            if !self.passes_silence(later) && !OUTPUTS.contains(&later.kind.label) {
+                return false;
+            }
+            if later.get::<Alert>().is_none() {
+                links.extend_from_slice(&later.children);
+            }
+        }
+        true
+    }
+
+    pub(crate) fn window_silence(&self, name: &str) -> Option<WindowSilence> {
+        let node = self.node_named(name).filter(|node| self.closes_without_points(node))?;
+        Some(WindowSilence {
+            counts_matches: self.counts_matches(node, &["count", "sum"]),
+            trusts_group: self.counted_grouping(node).is_some(),
+            precision: self.time_precision(name),
+            readers: self.silence_readers(name),
+        })
+    }
+
+    /// True if a window has a filter before it, and one of these functions after it.
+    fn counts_matches(&self, window: &PlannedNode, functions: &[&str]) -> bool {
+        let mut children = window.children.iter().map(|link| self.nodes[link.node].kind.label);
+        children.any(|label| functions.contains(&label))
+            && self.chain_before(window).any(|node| condition_of(node).is_some())
+    }
+
+    /// The tags of the groups in which a window counts matching points. A health check that has its
+    /// result in a tag goes on in another series of its group when it stops failing.
+    fn counted_grouping(&self, node: &PlannedNode) -> Option<Vec<Str>> {
+        if !self.closes_without_points(node) || !self.counts_matches(node, &["count"]) {
+            return None;
+        }
+        self.group_tags(node).filter(|tags| !tags.is_empty())
+    }
+
+    /// The tags by which the input of a node is grouped. `None` for `*`.
+    fn group_tags(&self, node: &PlannedNode) -> Option<Vec<Str>> {
+        let grouping = self.chain_before(node).find_map(|before| {
+            let from = before.get().and_then(FromDefinition::own_grouping);
+            from.or_else(|| before.definition.grouping())
+        });
+        match grouping? {
+            Grouping::Tags(tags) => Some(tags),
+            Grouping::Star(_) => None,
+        }
+    }
+
+    pub(super) fn counted_groupings(&self) -> Vec<Vec<Str>> {
+        self.nodes.iter().filter_map(|node| self.counted_grouping(node)).collect()
+    }
+
+    /// For each node: true if it gets the results for a time without points. Those are the alerts,
+    /// the nodes on the way to them, and the nodes that get their events.
+    pub(crate) fn gets_silence(&self) -> Vec<bool> {
+        let mut gets = vec![false; self.nodes.len()];
+        for node in self.nodes.iter().rev() {
+            let leads_on = node.children.iter().any(|link| gets[link.node]);
+            gets[node.id] =
+                node.get::<Alert>().is_some() || (leads_on && self.passes_silence(node));
+        }
+        let mut follows_alert = vec![false; self.nodes.len()];
+        for node in &*self.nodes {
+            let is_event =
+                |id: &usize| follows_alert[*id] || self.nodes[*id].get::<Alert>().is_some();
+            let parents = node.parents();
+            follows_alert[node.id] = !parents.is_empty() && parents.iter().all(is_event);
+            gets[node.id] |= follows_alert[node.id];
+        }
+        gets
+    }
+
+    fn passes_silence(&self, node: &PlannedNode) -> bool {
+        let gets_batches = node.parents().iter().all(|id| self.nodes[*id].provides == Edge::Batch);
+        let is_aggregate = gets_batches && node.definition.reading().is_some();
+        is_aggregate || (PASSING.contains(&node.kind.label) && !node.has_stateful_lambda)
+    }
+
+    /// Returns `None` if the results of this node for a time without points reach no alert.
+    pub(crate) fn silence_readers(&self, name: &str) -> Option<SilenceReaders> {
+        let mut readers = None;
+        let mut links = self.node_named(name)?.children.to_vec();
+        while let Some(link) = links.pop() {
+            let node = &self.nodes[link.node];
+            if let Some(alert) = node.get::<Alert>() {
+                let none = SilenceReaders { wait: Duration(0), has_lower_limit: false };
+                let all = readers.get_or_insert(none);
+                all.wait = all.wait.max(alert.longest_wait());
+                all.has_lower_limit |= alert.has_lower_limit();
+            } else if self.passes_silence(node) {
+                links.extend_from_slice(&node.children);
+            }
+        }
+        readers
+    }
+}

@@ -1,0 +1,135 @@
+//! What each kind of source writes before it falls silent. Times are in seconds.
+
+use super::at;
+
+#[derive(Clone, Copy)]
+pub(super) struct Sample {
+    /// Only host `a` is judged.
+    pub(super) host: &'static str,
+    /// A second tag, unless it is empty.
+    pub(super) result: &'static str,
+    pub(super) time: i64,
+    pub(super) arrival: i64,
+    pub(super) value: i64,
+}
+
+impl Sample {
+    pub(super) fn is_bad(&self) -> bool {
+        self.value > 5
+    }
+
+    pub(super) fn line(&self) -> String {
+        let Self { host, result, value, .. } = self;
+        let result = if result.is_empty() { String::new() } else { format!(",result={result}") };
+        format!("m,host={host}{result} v={value} {}", at(self.time).0)
+    }
+}
+
+/// What it means that a source sends no point.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Silence {
+    Unknown,
+    NoEvents,
+    NoChange,
+}
+
+pub(super) struct Source {
+    pub(super) name: &'static str,
+    pub(super) silence: Silence,
+    /// In order of time.
+    pub(super) samples: Vec<Sample>,
+    /// How long after its time an event may be sent.
+    pub(super) max_delay: i64,
+}
+
+/// The lateness, and a flush.
+const USUAL_DELAY: i64 = 40;
+
+/// A source whose writer flushes every 10 seconds.
+fn source(
+    name: &'static str,
+    silence: Silence,
+    values: impl IntoIterator<Item = (i64, i64)>,
+) -> Source {
+    let sample = |(time, value): (i64, i64)| Sample {
+        host: "a",
+        result: "",
+        time,
+        arrival: (time / 10 + 1) * 10,
+        value,
+    };
+    let samples = values.into_iter().map(sample).collect();
+    Source { name, silence, samples, max_delay: USUAL_DELAY }
+}
+
+/// One value every 10 seconds until `end`, which is bad within these minutes.
+fn samples(end: i64, bad: &[(i64, i64)]) -> Vec<(i64, i64)> {
+    let is_bad = |time| bad.iter().any(|(from, to)| (from * 60..to * 60).contains(&time));
+    (0..end).step_by(10).map(|time| (time, if is_bad(time) { 9 } else { 1 })).collect()
+}
+
+/// Uneven times, beginning with this one.
+fn lines(first: i64, count: usize, value: i64) -> impl Iterator<Item = (i64, i64)> {
+    [1, 9, 2, 1, 14, 3, 11, 1].into_iter().cycle().take(count).scan(first, move |time, step| {
+        *time += step;
+        Some((*time, value))
+    })
+}
+
+pub(super) fn log() -> Source {
+    let errors = lines(0, 6, 1).chain(lines(120, 8, 9)).chain(lines(3_000, 2, 1));
+    source("a log that falls silent", Silence::NoEvents, errors.chain(lines(3_600, 20, 9)))
+}
+
+pub(super) fn door() -> Source {
+    let changes = [(5, 9), (65, 0), (900, 9), (1_030, 0), (4_000, 9), (6_400, 0), (9_000, 9)];
+    source("a door", Silence::NoChange, changes)
+}
+
+pub(super) fn all() -> Vec<Source> {
+    use Silence::{NoChange, NoEvents, Unknown};
+    let host = |name, end, bad| source(name, Unknown, samples(end, bad));
+    let change = |mut source: Source, change: &dyn Fn(&mut Sample)| {
+        source.samples.iter_mut().for_each(change);
+        source
+    };
+
+    let mut pods = source("a pod that lives for 20 seconds", Unknown, [(600, 9), (610, 9)]);
+    for (result, time) in [("x", 0), ("x", 10), ("y", 100), ("y", 110)] {
+        pods.samples.insert(0, Sample { host: "b", result, time, arrival: time + 1, value: 1 });
+    }
+    let heartbeats = (0..8).map(|hour| (hour * 3_600, 0));
+    let with_result =
+        |sample: &mut Sample| sample.result = if sample.is_bad() { "failed" } else { "ok" };
+    let flapping = [(2, 3), (5, 9), (10, 11), (12, 13), (14, 30)];
+    let upload = |sample: &mut Sample| sample.arrival = (sample.time / 3_600 + 1) * 3_600;
+
+    vec![
+        log(),
+        door(),
+        pods,
+        source(
+            "a quiet endpoint whose last request was slow",
+            NoEvents,
+            lines(0, 9, 1).chain([(700, 9)]),
+        ),
+        source(
+            "a sensor with an hourly heartbeat",
+            NoChange,
+            heartbeats.chain([(26_000, 9), (27_000, 0)]),
+        ),
+        host("a host that is switched off while it's busy", 640, &[(10, 99)]),
+        host("a host that is switched off while its alert is firing", 930, &[(10, 99)]),
+        host("a host that is switched off while it's recovering", 930, &[(10, 15)]),
+        source("a failing host that is down for a while", Unknown, {
+            samples(1_230, &[(5, 99)]).into_iter().filter(|(time, _)| !(600..900).contains(time))
+        }),
+        host("a check that stops failing", 1_500, &[(10, 15)]),
+        change(host("a check with its result in a tag", 1_500, &[(10, 15)]), &with_result),
+        change(host("a flapping check whose collector crashes", 910, &flapping), &with_result),
+        Source {
+            max_delay: 3_600 + USUAL_DELAY,
+            ..change(host("an hourly upload", 7_200, &[(50, 59), (60, 70), (118, 120)]), &upload)
+        },
+    ]
+}
