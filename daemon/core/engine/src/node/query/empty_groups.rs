@@ -237,7 +237,9 @@ fn describe(all: &[Series]) -> Vec<LastReport<'_>> {
     for (key, series) in keys() {
         let mut times: Vec<_> = series.points.iter().map(|point| point.time).collect();
         times.sort_unstable();
-        times.into_iter().for_each(|time| sources.note_stored(key, &series.name, time));
+        for time in times {
+            sources.note_stored(key, &series.name, time);
+        }
     }
     let ungrouped = Group::none();
     let reports = keys().filter_map(|(key, series)| {

@@ -116,7 +116,8 @@ impl Evaluator {
         let source = out.sources()?.describe(series, &held.point.name, &held.group)?;
         let holds = tracked.repeats.holds(shared, source.is_sampled);
         let is_kept = tracked.slot.as_ref().is_some_and(|state| state.kept.is_some());
-        if !is_kept && !(holds && silence.holds_values) {
+        let may_complete = is_kept || (holds && silence.holds_values);
+        if !may_complete {
             return None;
         }
 
