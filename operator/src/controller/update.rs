@@ -169,8 +169,9 @@ impl Snapshot {
         let Some(Delay { next, awaited }) = update.delay else { return blocker };
         let [next, awaited] = [next, awaited].map(|ordinal| self.names.pod(ordinal));
         blocker.followed_by(&format!(
-            "{next} is updated once {awaited} has been ready for {}s. To update it now, run \
-             `kubectl -n {} annotate pod {next} {}=true`",
+            "{next} is updated once {awaited} has been ready for {}s. If the update isn't what \
+             keeps {awaited} down, you can skip the wait with `kubectl -n {} \
+             annotate pod {next} {}=true`",
             SETTLE_TIME.as_secs(),
             self.names.namespace,
             name::UPDATE_NOW,

@@ -87,7 +87,7 @@ fn the_status_names_the_member_that_is_down_and_the_annotation() {
     assert_eq!(
         blocker.to_string(),
         "2 pods left to update; waiting for demo-0: the pod is not ready; demo-2 is updated once \
-         demo-0 has been ready for 10s. To update it now, run `kubectl -n ns annotate pod demo-2 \
-         kapacitor.dev/update-now=true`"
+         demo-0 has been ready for 10s. If the update isn't what keeps demo-0 down, you can skip \
+         the wait with `kubectl -n ns annotate pod demo-2 kapacitor.dev/update-now=true`"
     );
 }
