@@ -33,5 +33,6 @@ esac
 folder=target/$1
 [ "$(cat "$folder/installed" 2>/dev/null)" != "${wanted[*]}" ] || exit 0
 python3 -m venv --clear "$folder"
-"$folder/bin/pip" install "${options[@]}" "${wanted[@]}"
+# A package without a wheel may compile Rust, which must be for this Python rather than static.
+env -u CARGO_BUILD_TARGET "$folder/bin/pip" install "${options[@]}" "${wanted[@]}"
 echo "${wanted[*]}" >"$folder/installed"
