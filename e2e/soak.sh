@@ -23,6 +23,7 @@ part_seeds() {
         step "${chaos[@]}" --members 5 --task-members 2
     done
     step "$programs/simulate" restarts --seed "$seed"
+    step "$programs/simulate" beliefs --seeds "$seed..$((seed + 10 * ${SEEDS:-20}))"
 }
 
 part slow 15 'slow unit tests, property tests with a new seed, and fixed simulations, in the debug build'

@@ -43,6 +43,7 @@ simulations() {
     campaigns 2 --members 5 --task-members 2
     campaigns 2 --members 4 --task-members 2 --zones 2
     step nice -n 19 "$programs/simulate" restarts
+    step nice -n 19 "$programs/simulate" beliefs --seeds "0..$((6 * ${SEEDS:-2}))"
 }
 
 clippy() {

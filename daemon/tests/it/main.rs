@@ -10,6 +10,7 @@ mod cluster;
 mod cluster_keys;
 mod daemon;
 mod data_directory;
+mod default_ids;
 mod deploy_paths;
 mod dry_runs;
 mod ending_alerts;

@@ -10,7 +10,7 @@ use crate::wait::{same, until};
 
 /// Starts a service that responds with 200: first with this body, then with an empty one. Returns
 /// its URL, and the bodies of its requests.
-async fn serve(first: &'static str) -> (String, Arc<Mutex<Vec<String>>>) {
+pub(crate) async fn serve(first: &'static str) -> (String, Arc<Mutex<Vec<String>>>) {
     let requests = Arc::<Mutex<Vec<String>>>::default();
     let seen = requests.clone();
     let respond = move |body: String| async move {

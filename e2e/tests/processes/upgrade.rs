@@ -2,6 +2,7 @@
 //! `make soak PART=upgrade` sets that. Without it, the test in this file only restarts the members.
 
 mod alerts_flowing;
+mod open_incidents;
 
 use std::path::PathBuf;
 

@@ -427,6 +427,24 @@ impl Dedup {
         self.decide(id, cluster);
     }
 
+    /// Drops one event that isn't being sent. If it's the oldest of its queue, it counts as done.
+    pub fn skip_event(&mut self, now: Duration, id: QueueId, at: Position, cluster: &impl Cluster) {
+        self.now = now;
+        let Some(queue) = self.queues.get_mut(&id) else { return };
+        let Some(waiting) = queue.events.get(&at) else { return };
+        if queue.sending.is_some_and(|sending| sending.position == at) {
+            return;
+        }
+        if queue.events.keys().next() == Some(&at) {
+            let audience = cluster.audience(&waiting.event);
+            self.advance(id, at);
+            self.send_progress(id, &audience);
+        } else {
+            self.total_size.subtract(queue.events.remove(&at));
+        }
+        self.decide(id, cluster);
+    }
+
     /// Drops all events of one queue, without marking them as done.
     pub fn withdraw_queue(&mut self, now: Duration, id: QueueId, cluster: &impl Cluster) {
         self.now = now;

@@ -89,8 +89,6 @@ fn state() -> TopicState {
             reading: None,
             why_ended: None,
             insertions: Insertions::default(),
-            key_with_rule: None,
-            default_id: None,
             time: Time(1),
             level: Level::Warning,
             message: "m".into(),
@@ -127,6 +125,8 @@ fn event() -> Event {
         reading: None,
         why_ended: None,
         insertions: Insertions::default(),
+        key_with_rule: None,
+        default_id: None,
         source: Source::for_node(None, "t", "alert2"),
         position: position(),
     };

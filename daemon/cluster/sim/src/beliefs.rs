@@ -30,11 +30,8 @@ const SETTLING: Duration = Duration::from_mins(8);
 
 #[derive(Clone, Debug, clap::Args)]
 pub struct BeliefOptions {
-    /// Cluster sizes, separated by commas.
-    #[arg(long, value_delimiter = ',', default_value = "1,2,3")]
-    members: Vec<usize>,
-    /// One seed, or a range A..B that excludes B.
-    #[arg(long, default_value = "0..10", value_parser = parse_seeds)]
+    /// One seed, or a range A..B that excludes B. The seed also chooses one to three members.
+    #[arg(long, default_value = "0..30", value_parser = parse_seeds)]
     seeds: Range<u64>,
     /// Print everything that happens.
     #[arg(long)]
@@ -43,16 +40,12 @@ pub struct BeliefOptions {
 
 impl BeliefOptions {
     pub(crate) fn runs(&self) -> Vec<Run> {
-        let story = self.story;
-        let with_size =
-            |seed| self.members.iter().map(move |&members| Run { members, seed, story });
-        self.seeds.clone().flat_map(with_size).collect()
+        self.seeds.clone().map(|seed| Run { seed, story: self.story }).collect()
     }
 }
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Run {
-    members: usize,
     seed: u64,
     story: bool,
 }
@@ -60,22 +53,23 @@ pub(crate) struct Run {
 /// Shows the command that repeats the run.
 impl fmt::Display for Run {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "simulate beliefs --members {} --seeds {}", self.members, self.seed)
+        write!(f, "simulate beliefs --seeds {}", self.seed)
     }
 }
 
 impl Run {
     /// Returns the story, which is empty unless it was asked for, and all that went wrong.
     pub(crate) fn run(self) -> (String, Vec<String>) {
-        let seed = xxhash_rust::xxh3::xxh3_64(self.to_string().as_bytes());
+        let Self { seed, story } = self;
+        let members = 1 + (seed % 3) as usize;
         let mut rng = StdRng::seed_from_u64(seed);
-        let (site, steps) = plan::random(&mut rng, self.members);
+        let (site, steps) = plan::random(&mut rng, members);
         let measurements = Measurements::random(&mut rng, steps.iter().map(Step::length).sum());
 
         // With the short timeout, events expire within a run.
         let delivery_timeout = Duration::from_mins(if rng.random() { 8 } else { 60 });
-        let settings = Settings { delivery_timeout, narrate: self.story, ..Settings::default() };
-        let mut world = World::formed(seed, self.members, settings);
+        let settings = Settings { delivery_timeout, narrate: story, ..Settings::default() };
+        let mut world = World::formed(seed, members, settings);
         world.receivers = Some(Receivers::default());
         share(&mut world, site.handlers_since(&Site::default()));
         let script = measurements.clone();

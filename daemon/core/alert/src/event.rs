@@ -9,8 +9,8 @@ use model::{Duration, Fields, Str, Tags, Time};
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    AlertGroup, Annotations, ConditionValues, DefaultId, Details, EventState, Insertions, Level,
-    Position, Reading, Series, SeriesRow, Source, split_key,
+    AlertGroup, Annotations, ConditionValues, DefaultId, Details, EventState, HandlerSpec,
+    Insertions, Level, Position, Reading, Series, SeriesRow, Source, split_key,
 };
 pub(crate) use cut::pair_weight;
 pub use cut::{MAX_EVENT_BYTES, head, text_of};
@@ -36,7 +36,7 @@ pub struct Event {
     /// A hash of the script and vars of the task that raised the event; 0 without a task.
     pub version: u64,
     pub body: Arc<Body>,
-    /// Set for a recovery that no task raised.
+    /// Set for a recovery that no task raised, and for an event that has outlived its handler.
     pub forced: Option<Forced>,
     /// The time of the event that brought the alert to this level; `None` if this event did. Set by
     /// [`Topics::collect`](crate::Topics::collect).
@@ -48,10 +48,15 @@ pub struct Event {
     /// True if this only carries a new [`Body::reading`] from a task to its member.
     #[serde(skip)]
     pub is_refresh: bool,
+    /// True for a recovery that no `publish` handler has passed on. It only ends the copy of its
+    /// alert in this topic, and the incidents of that copy.
+    #[serde(skip)]
+    pub is_unpublished: bool,
 }
 
-/// Marks a recovery that is due to a change of the alert's task or handler, or to a request. The
-/// handlers may be gone by then, so the recovery carries them, and any member can deliver it.
+/// Marks a recovery that is due to a change of the alert's task or handler, or to a request, or an
+/// event that was waiting during such a change. The handlers may be gone by then, so the event
+/// carries them, and any member can deliver it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Forced {
     /// The id and the JSON of each handler.
@@ -60,6 +65,18 @@ pub struct Forced {
     /// its topic, and keeps the alert's level until it's sent.
     #[serde(default)]
     pub farewell: Option<Farewell>,
+    /// Stands for [`Farewell::Outdated`]. A member that doesn't know a variant can't read the event.
+    #[serde(default)]
+    pub is_outdated: bool,
+}
+
+impl Forced {
+    /// Carries one handler, which has this id in the event's topic.
+    pub fn carrying(id: &Str, spec: &HandlerSpec, farewell: Option<Farewell>) -> Self {
+        let is_outdated = farewell == Some(Farewell::Outdated);
+        let farewell = if is_outdated { Some(Farewell::HandlerChanged) } else { farewell };
+        Self { inline: [(id.clone(), spec.to_json().into())].into(), farewell, is_outdated }
+    }
 }
 
 /// Why a receiver is told that it will hear no more of an alert, which may still be firing.
@@ -68,6 +85,9 @@ pub enum Farewell {
     HandlerChanged,
     HandlerDeleted,
     TopicDeleted,
+    /// The receiver has just got an event from before an edit, which no longer applies.
+    #[serde(skip)]
+    Outdated,
 }
 
 /// The part of an event that does not depend on the topic.
@@ -180,6 +200,7 @@ impl Event {
             level_since: None,
             group: None,
             is_refresh: false,
+            is_unpublished: false,
         }
     }
 
@@ -277,9 +298,20 @@ impl Event {
         }
     }
 
+    /// True for the end of an alert that a person or a change of its task has caused.
+    pub fn is_forced_recovery(&self) -> bool {
+        self.forced.is_some() && self.body.why_ended.is_some()
+    }
+
+    /// True if it carries its handler, and is no news for its topic.
+    pub fn is_only_for_handler(&self) -> bool {
+        self.farewell().is_some() || (self.forced.is_some() && !self.is_forced_recovery())
+    }
+
     /// See [`Forced::farewell`].
     pub fn farewell(&self) -> Option<Farewell> {
-        self.forced.as_ref()?.farewell
+        let forced = self.forced.as_ref()?;
+        if forced.is_outdated { Some(Farewell::Outdated) } else { forced.farewell }
     }
 
     /// True if the level differs from the previous one: `changed()` in a match.

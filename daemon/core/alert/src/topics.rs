@@ -7,13 +7,14 @@
 //! state is such a key, except in [`Topics::event`].
 
 mod causes;
+mod copies;
 mod current;
 mod keys;
 mod levels;
 mod refresh;
 mod shared;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use model::{Duration, Str, Time};
@@ -22,7 +23,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     AnonymousTopic, Body, Event, EventOrigin, Glob, Inhibitions, Insertions, Level, Position,
-    Reading, split_key,
+    Reading, Source, split_key,
 };
 pub use current::CurrentAlert;
 pub use keys::Rivalry;
@@ -94,6 +95,8 @@ pub struct Topics {
     closed: BTreeMap<Str, Topic>,
     /// The states of both kinds of topics that inhibit other alerts.
     inhibitions: Inhibitions,
+    /// The key and the topic of each firing alert that was published from another topic.
+    copies: BTreeSet<(Str, Str)>,
     overflowed: u64,
     forgotten: u64,
 }
@@ -152,7 +155,8 @@ impl Topics {
         let open = BTreeMap::new();
         let closed = BTreeMap::new();
         let inhibitions = Inhibitions::default();
-        Self { persist, limits, open, closed, inhibitions, overflowed: 0, forgotten: 0 }
+        let copies = BTreeSet::new();
+        Self { persist, limits, open, closed, inhibitions, copies, overflowed: 0, forgotten: 0 }
     }
 
     /// Bounds the number of states per topic. Events with further ids are handled but not stored,
@@ -174,6 +178,7 @@ impl Topics {
         let entry = Entry::Event(Arc::clone(&event));
         let put = topic.put(event.body.key().clone(), entry, limits);
         self.index_cause(&event.topic, event.body.key());
+        self.index_copy(&event.topic, event.body.key());
         let remembered = self.note(put);
         Collected { event, remembered }
     }
@@ -184,6 +189,7 @@ impl Topics {
         let limits = self.limits;
         let put = self.open_topic(topic).put(id.clone(), Entry::Restored(Box::new(state)), limits);
         self.index_cause(topic, &id);
+        self.index_copy(topic, &id);
         self.note(put)
     }
 
@@ -216,6 +222,7 @@ impl Topics {
     /// Deletes a topic and its states. Returns false for an unknown topic.
     pub fn delete(&mut self, topic: &str) -> bool {
         self.inhibitions.remove_where(|(source_topic, _)| **source_topic == *topic);
+        self.copies.retain(|(_, in_topic)| **in_topic != *topic);
         let open = self.open.remove(topic).is_some();
         self.closed.remove(topic).is_some() || open
     }
@@ -223,6 +230,7 @@ impl Topics {
     /// Deletes the state of an event id.
     pub fn remove(&mut self, topic: &str, id: &str) {
         self.inhibitions.set(&(topic.into(), id.into()), None);
+        self.copies.remove(&(id.into(), topic.into()));
         let Some(topic) = self.open.get_mut(topic).or_else(|| self.closed.get_mut(topic)) else {
             return;
         };
@@ -282,6 +290,15 @@ impl Topics {
     /// The ids of all anonymous topics, open or closed.
     pub fn anonymous(&self) -> impl Iterator<Item = &Str> {
         self.open.keys().chain(self.closed.keys()).filter(|id| AnonymousTopic::is(id))
+    }
+
+    /// The anonymous topics of a task, open or closed.
+    pub fn anonymous_of<'a>(&'a self, task: &'a str) -> impl Iterator<Item = &'a Str> {
+        let first = Source::for_node(None, task, "").name().clone();
+        [&self.open, &self.closed].into_iter().flat_map(move |topics| {
+            let names = topics.range(first.clone()..).map(|(name, _)| name);
+            names.take_while(move |name| AnonymousTopic::task_of(name) == Some(task))
+        })
     }
 
     /// Topics whose id matches and whose level is at least `min`.

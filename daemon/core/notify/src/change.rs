@@ -51,6 +51,11 @@ impl HandlerChange {
         both.is_some_and(|(old, new)| old.destination() != new.destination())
     }
 
+    /// True if the new handler's receiver hasn't got alerts from this handler before.
+    pub fn has_new_receiver(&self) -> bool {
+        self.old.is_none() || self.is_move()
+    }
+
     /// For an old handler without `notify`: true if its receiver gets a farewell for an alert that
     /// it has. It doesn't if it wouldn't have got the alert's recovery either.
     pub fn ends_alert(&self, state: &Event) -> bool {
@@ -71,7 +76,8 @@ impl HandlerChange {
     }
 
     /// True if the state of a firing alert is queued for a new handler without `notify`. That can also
-    /// [end its incident](Handler::outgoing). `reported` is the level in the old handler's report.
+    /// [end its incident](Handler::outgoing). `reported` is the level that the old handler's
+    /// receiver is known to have.
     pub fn resends(&self, state: &Event, reported: Level) -> bool {
         let Some(new) = without_notify(self.new.as_ref()) else { return false };
         match &self.old {

@@ -201,8 +201,9 @@ impl Handler {
             _ if !drops_ends || self.policy.is_some() || self.keeps_incidents() => None,
             "aggregate" => None,
             "publish" => Some(
-                "its match seems to drop recoveries, so alerts keep firing forever in the topics \
-                 that it publishes to: filter by level in those topics' handlers instead",
+                "its match seems to drop recoveries, so only pagers and handlers with notify get \
+                 them in the topics that it publishes to: filter by level in those topics' \
+                 handlers instead",
             ),
             _ => Some(
                 "its match seems to drop recoveries, so the receiver never learns that an alert \
@@ -305,7 +306,7 @@ mod tests {
             (slack, r#""match": "level() >= WARNING", "notify": {}"#, "fine"),
             (slack, r#""match": "level() != INFO""#, "fine"),
             (slack, r#""match": "\"team\" == \"db\"""#, "compares two tags"),
-            (publish, r#""match": "level() == CRITICAL""#, "keep firing forever"),
+            (publish, r#""match": "level() == CRITICAL""#, "only pagers and handlers with notify"),
             (slack, r#""match": ["team=db", "level=CRITICAL"]"#, "add `notify: {}`"),
             (slack, r#""match": ["team=db", "level=CRITICAL"], "notify": {}"#, "fine"),
             (slack, r#""match": ["team=db", "level!=INFO"]"#, "fine"),

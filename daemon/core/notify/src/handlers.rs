@@ -59,6 +59,12 @@ impl Handlers {
         self.active.values().flat_map(BTreeMap::values)
     }
 
+    /// The active handlers that send to the same place as this one.
+    pub fn sending_like(&self, handler: &Handler) -> impl Iterator<Item = &Arc<Handler>> + use<'_> {
+        let destination = handler.destination();
+        self.iter().filter(move |other| other.destination() == destination)
+    }
+
     /// The active handlers of a topic, ordered by id.
     pub fn for_topic(&self, topic: &str) -> impl Iterator<Item = &Arc<Handler>> {
         self.active.get(topic).into_iter().flat_map(BTreeMap::values)
@@ -130,6 +136,14 @@ impl Handlers {
 
     pub fn has_retired(&self, topic: &str) -> bool {
         self.retired.contains_key(topic)
+    }
+
+    pub fn retired(&self, name: &HandlerName) -> Option<&Arc<Handler>> {
+        self.retired.get(&name.topic)?.get(&name.handler)
+    }
+
+    pub fn has_any_retired(&self) -> bool {
+        !self.retired.is_empty()
     }
 
     /// The retired handlers of the topics that match.

@@ -29,10 +29,16 @@ impl Handler {
         self.has_match() && self.policy().is_none() && self.keeps_incidents()
     }
 
+    /// True if the handler may send this event although it doesn't match it.
+    pub fn may_end_incident(&self, event: &Event) -> bool {
+        self.overrides_match()
+            || (event.is_unpublished && self.policy().is_none() && self.keeps_incidents())
+    }
+
     /// True if an event that the handler doesn't match ends its incident. `before` is the state
     /// that the event replaces.
     pub fn ends_incident(&self, before: &Event, event: &Event) -> bool {
-        self.overrides_match()
+        self.may_end_incident(event)
             && event.body.data.recoverable
             && self.holds(before)
             && !self.holds(event)
@@ -58,6 +64,7 @@ fn farewell_text(farewell: Farewell) -> &'static str {
         Farewell::HandlerChanged => "its handler was changed",
         Farewell::HandlerDeleted => "its handler was deleted",
         Farewell::TopicDeleted => "its topic was deleted",
+        Farewell::Outdated => "its rule or its handler has changed since the last notification",
     }
 }
 
@@ -69,8 +76,12 @@ fn left(event: &Event, why: &str) -> Event {
     }
     let body = Arc::make_mut(&mut end.body);
     let level = event.body.level;
-    body.message =
-        format!("{} is still {level}, but is no longer sent here: {why}", body.id).into();
+    let id = &body.id;
+    body.message = match event.farewell() {
+        Some(Farewell::Outdated) => format!("{id} is no longer sent here: {why}"),
+        _ => format!("{id} is still {level}, but is no longer sent here: {why}"),
+    }
+    .into();
     body.details = Details::from_plain_text(&body.message);
     body.insertions = Insertions::default();
     body.reading = None;
@@ -113,9 +124,5 @@ pub fn kept_open_by<'a>(
         };
         is_open && (has_left || state.is_some_and(|state| is_other_rule(&state)))
     };
-    facts
-        .handlers
-        .iter()
-        .filter(|other| other.destination() == sender.destination())
-        .find(has_incident)
+    facts.handlers.sending_like(sender).find(has_incident)
 }

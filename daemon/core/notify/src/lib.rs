@@ -72,7 +72,8 @@ pub use policy::{InvalidPolicy, Policy};
 pub use publish::{CollectedEvent, Publisher, Unpublished};
 pub use receiver::{Destination, keeps_incidents};
 pub use reporter::{
-    DueAcknowledgement, Facts, Message, Reporter, ReporterOutput, SavedAlert, WaitReason,
+    DueAcknowledgement, FAREWELL_TIME, Facts, Message, Reporter, ReporterOutput, SavedAlert,
+    WaitReason,
 };
 pub use route::{Route, Verdict, is_unrouted, route};
 pub use selector::{Field, InvalidMatcher, InvalidSelector, Matcher, Matchers, Mismatch, Selector};

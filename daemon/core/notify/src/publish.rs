@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeSet, VecDeque};
 
-use alert::{Event, HandlerName, Level, Source};
+use alert::{AnonymousTopic, Event, HandlerName, Level, Source, Topics};
 use model::{Duration, Str, Time};
 use serde::{Deserialize, Serialize};
 
@@ -22,6 +22,8 @@ pub struct Publisher {
     /// The topics that each event has reached since `events` was last empty. An event enters a
     /// topic only once, or it would multiply wherever several paths lead from one topic to another.
     visited: BTreeSet<Visit>,
+    /// The recoveries for copies of alerts, which follow if no handler publishes them.
+    unpublished: VecDeque<Event>,
     collected: VecDeque<CollectedEvent>,
 }
 
@@ -72,6 +74,9 @@ impl Publisher {
         is_silenced: bool,
     ) -> Vec<Unpublished> {
         let mut unpublished = Vec::new();
+        if event.is_unpublished {
+            return unpublished;
+        }
         let internal =
             handlers.for_topic(&event.topic).filter(|handler| handler.action().is_internal());
         for handler in internal.cloned().collect::<Vec<_>>() {
@@ -119,6 +124,21 @@ impl Publisher {
         unpublished
     }
 
+    /// Call this with each event that [`Self::publish`] gets, and with quiet ones. If it's a
+    /// recovery, the copies of its alert end even if no handler publishes it.
+    pub fn end_copies(&mut self, handlers: &Handlers, topics: &Topics, event: &Event) {
+        // A node raises its event in its anonymous topic first, and then in its named one.
+        let may_be_origin = || {
+            !AnonymousTopic::is(&event.topic)
+                || handlers.for_topic(&event.topic).any(|handler| handler.action().is_internal())
+        };
+        if event.body.level == Level::Ok && event.hops == 0 && may_be_origin() {
+            let copies = topics.topics_with_copy(&event.body);
+            let ends = copies.filter_map(|topic| event.published_to(topic.clone()));
+            self.unpublished.extend(ends.map(|end| Event { is_unpublished: true, ..end }));
+        }
+    }
+
     /// Puts an event back into its window after a restart. Call it in the order of the windows.
     pub fn restore(&mut self, handlers: &mut Handlers, saved: &CollectedEvent) {
         if let Some(aggregate) = handlers.aggregates.get_mut(&saved.handler_name()) {
@@ -141,11 +161,17 @@ impl Publisher {
     /// Drops the events that wait here and match.
     pub fn discard(&mut self, matches: impl Fn(&Event) -> bool) {
         self.events.retain(|event| !matches(event));
+        self.unpublished.retain(|event| !matches(event));
     }
 
     /// Returns the next event to raise.
     pub fn poll_event(&mut self) -> Option<Event> {
         if self.events.is_empty() {
+            while let Some(end) = self.unpublished.pop_front() {
+                if self.visited.insert(Visit::from_event(&end)) {
+                    return Some(end);
+                }
+            }
             self.visited.clear();
         }
         self.events.pop_front()

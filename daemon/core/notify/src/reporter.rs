@@ -26,6 +26,7 @@ use model::{Duration, Str, Tags, Time};
 use rustc_hash::FxHashMap;
 
 pub use candidate::{SavedAlert, WaitReason};
+pub use changes::FAREWELL_TIME;
 pub use forwarding::DueAcknowledgement;
 pub use message::Message;
 
@@ -500,7 +501,9 @@ impl Reporter {
             self.tracked(name).is_some_and(|tracked| tracked.group_of.len() <= MAX_REMEMBERED);
         let group = self.groups.get_mut(&key).expect("a candidate keeps its group");
         let unreported = group.unreported(id);
-        let is_overdue = unreported.is_some_and(|candidate| candidate.due.is_some());
+        let is_settling = |due: Time| group.settling.start <= due && facts.now < group.settling.end;
+        let due = unreported.and_then(|candidate| candidate.due);
+        let is_overdue = due.is_some_and(|due| !is_settling(due));
         if is_overdue && has_room {
             group.candidates.get_mut(id).expect("it was just found").remember();
         } else {

@@ -37,7 +37,7 @@ pub fn route(handlers: &Handlers, event: &Event) -> Vec<Route> {
     let loaded = handlers.external(&event.topic).filter(|(id, _)| !is_replaced(id));
     let loaded = loaded.map(|(id, handler)| (id.clone(), Arc::clone(handler)));
     let judge = |(id, handler): (Str, Arc<Handler>)| {
-        let verdict = handler.judge(event);
+        let verdict = if event.is_unpublished { Verdict::Filtered } else { handler.judge(event) };
         Route { id, handler, verdict }
     };
     loaded.chain(carried_by(event)).map(judge).collect()

@@ -61,7 +61,7 @@ impl<'a> Context<'a> {
     fn render_strings(&self, name: &str, value: &Json) -> Json {
         let render = |value| self.render_strings(name, value);
         match value {
-            Json::String(text) => match self.render(name, text) {
+            Json::String(text) => match self.try_render(name, text) {
                 Ok(rendered) if is_blank(&rendered) => "".into(),
                 Ok(rendered) => rendered.into(),
                 Err(_) => value.clone(),
@@ -151,8 +151,17 @@ impl<'a> Context<'a> {
         Ok(String::new())
     }
 
-    /// Renders a template over the event.
+    /// Renders a template over the event. If it fails for this event, as when it compares a missing
+    /// field, the result is empty: one part of a request must not cost the whole alert.
+    ///
+    /// # Errors
+    /// If the template has a syntax error.
     pub(crate) fn render(&self, name: &str, template: &str) -> Result<String, String> {
+        let empty = |_| Template::parse(name, template, Mode::Text).map(|_| String::new());
+        self.try_render(name, template).or_else(empty)
+    }
+
+    fn try_render(&self, name: &str, template: &str) -> Result<String, String> {
         if !template.contains("{{") {
             return Ok(template.to_owned());
         }

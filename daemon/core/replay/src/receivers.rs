@@ -205,10 +205,11 @@ impl Receivers {
             self.reporter.inhibitions_changed(now);
         }
         self.report(now, |reporter, facts| reporter.observe(facts, &event));
+        self.publisher.end_copies(&self.handlers, &self.topics, &event);
         if event.body.quiet {
             return;
         }
-        if self.handlers.for_topic(&event.topic).next().is_none() {
+        if self.handlers.for_topic(&event.topic).next().is_none() && !event.is_unpublished {
             let receiver = Receiver::Topic(event.topic.clone());
             sent.push(Notification { at: now, event: Arc::clone(&event), receiver });
         }

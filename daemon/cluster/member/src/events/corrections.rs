@@ -9,9 +9,9 @@ use dedup::Cluster as _;
 use model::Time;
 use rpc::{RowKey, StateVersion};
 
+use super::Events;
 use super::ending::ended_at;
 use super::state_index::row_key;
-use super::{Effect, Events};
 use crate::output::{Output, Severity};
 
 /// Corrections wait this long for a sync with the other members.
@@ -170,11 +170,10 @@ impl Events {
         } else {
             last.time
         };
-        let waiting = self.queues_of(&event).flat_map(|queue| self.dedup.waiting_in(queue));
-        let last = waiting.map(|pending| pending.event.body.position).fold(last, Position::max);
-        Arc::make_mut(&mut event.body).position = last.next(time);
-        let key = row_key(&event.topic, event.body.key());
+        let position = self.last_queued_position(&event).next(time);
+        Arc::make_mut(&mut event.body).position = position;
+        let (topic, key) = (event.topic.clone(), event.body.key().clone());
         self.accept(event);
-        self.effects.extend(self.order.peers().map(|peer| Effect::PushState(peer, key)));
+        self.push_state_to_all(&topic, &key);
     }
 }

@@ -33,7 +33,9 @@ impl Events {
                     return;
                 };
                 let persistence = match may_retry {
-                    _ if event.farewell().is_some() => self.start_farewell(&handler, &sender),
+                    _ if event.farewell().is_some() => {
+                        self.start_farewell(&handler, &sender, &event, may_retry)
+                    }
                     _ if sender.events_expire() => Persistence::Expiring,
                     true => Persistence::Retried,
                     false => Persistence::OneAttempt,
@@ -55,8 +57,12 @@ impl Events {
 
     /// Handles the result of an [`Output::Attempt`].
     pub(crate) fn attempt_ended(&mut self, token: Token, outcome: Outcome) {
+        let is_unanswered = matches!(outcome, Outcome::Unanswered { .. });
         let retry = self.delivery.handle_outcome(self.now.elapsed, token, outcome);
         if let Some(retry) = retry.filter(|retry| retry.event.farewell().is_none()) {
+            if is_unanswered {
+                self.note_unanswered(QueueId(retry.key));
+            }
             self.record_retry(retry);
         }
     }
@@ -77,6 +83,9 @@ impl Events {
             self.resume(handler, Resumption::Delivered(queue));
         }
         if event.group.is_some() {
+            if finished.may_have_arrived && *end == End::Cancelled {
+                self.note_unanswered(queue);
+            }
             self.message_finished(finished);
             self.end_turn(finished);
             return;
@@ -92,15 +101,20 @@ impl Events {
             self.restore_if_withdrawn(event, &handler.handler);
             self.note_delivery(event, &handler.handler);
         }
+        self.repair_after(finished);
         self.end_turn(finished);
         self.resend_overtaken(queue..=queue);
-        if *end == End::Delivered {
-            self.resend_other_version(event, &handler.handler);
-        }
+    }
+
+    /// Remembers that the attempt from a queue may have arrived.
+    pub(super) fn note_unanswered(&mut self, queue: QueueId) {
+        self.dedup.note_uncertain(queue);
+        let doubt = self.group_messages.note_unanswered(self.now.wall, queue);
+        self.effects.extend(doubt.map(Record::Report).map(Effect::Write));
     }
 
     /// Tells de-duplication how a delivery has ended.
-    fn end_turn(&mut self, finished: &Finished) {
+    pub(super) fn end_turn(&mut self, finished: &Finished) {
         let now = self.now.elapsed;
         let queue = QueueId(finished.key);
         if finished.may_have_arrived {
@@ -144,6 +158,8 @@ impl Events {
             self.compose_farewell(attempt, handler, farewell)?
         } else if queued.group.is_some() {
             self.compose(QueueId(attempt.key)).ok_or(End::Cancelled)?
+        } else if self.is_abandoned(&attempt.handler, handler, queued) {
+            return Err(End::GivenUp("its handler was deleted".to_owned()));
         } else {
             handler.outgoing(queued)
         };
@@ -157,7 +173,8 @@ impl Events {
         let has_left = queued.farewell().is_some()
             || (queued.group.is_none() && queued.body.level != Level::Ok);
         let context = Context::new(self.now, &self.handlers, &self.states, &self.order);
-        match self.group_messages.kept_open_by(context, handler, &event, has_left) {
+        let other = self.group_messages.kept_open_by(context, handler, &event, has_left);
+        match other.or_else(|| self.overtaken_by(&attempt.handler, handler, queued)) {
             Some(other) => Err(End::Skipped(format!("the handler {other} still has the incident"))),
             None => Ok(event),
         }

@@ -11,6 +11,7 @@ use rpc::{AnnouncedTask, TaskProgress};
 
 use super::catch_up_wait::CatchUpWait;
 use super::farewells;
+use super::introductions::Introductions;
 use super::provisional::Provisional;
 use super::slow_members::SlowMembers;
 use crate::input::Now;
@@ -42,6 +43,7 @@ pub(crate) struct DeliveryOrder {
     not_before: Duration,
     pub(crate) silences: Silences,
     pub(super) provisional: Provisional,
+    pub(super) introductions: Introductions,
     pub(super) catch_up_wait: CatchUpWait,
     now: Now,
 }
@@ -82,6 +84,7 @@ impl DeliveryOrder {
             not_before: Duration::ZERO,
             silences: Silences::default(),
             provisional: Provisional::default(),
+            introductions: Introductions::default(),
             catch_up_wait: CatchUpWait::new(now),
             now,
         }
@@ -406,7 +409,9 @@ impl Cluster for DeliveryOrder {
     fn next<'a>(&self, waiting: impl Iterator<Item = &'a Waiting>) -> Option<Next> {
         let mut waiting = waiting.peekable();
         let oldest = waiting.peek()?;
-        let deferred_until = self.deferred_until(oldest).max(farewells::not_before(oldest));
+        let after_change =
+            farewells::not_before(oldest).max(self.introductions.not_before(&oldest.event));
+        let deferred_until = self.deferred_until(oldest).max(after_change);
         let events = waiting.map(|waiting| (&waiting.event, self.silence_end(waiting)));
         let Release { event, reason, superseded } = notify::release(self.now.elapsed, events)?;
         let (due, is_skipped) = match reason {

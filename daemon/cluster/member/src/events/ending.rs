@@ -55,7 +55,7 @@ impl Events {
         let forced: BTreeMap<&Str, Forced> = inline
             .iter()
             .map(|(topic, specs)| {
-                (topic, Forced { inline: specs.iter().map(encode).collect(), farewell: None })
+                (topic, Forced { inline: specs.iter().map(encode).collect(), ..Forced::default() })
             })
             .collect();
         for alert in alerts {

@@ -1,22 +1,23 @@
 //! Delivers farewells, which tell a receiver that it will hear no more of an alert.
 //!
-//! They're sent on a best-effort basis, because a handler is often changed after its receiver has
-//! gone. So a farewell is never parked, and the first one that fails for good ends the others.
+//! A handler is often changed after its receiver has gone, so most farewells are sent on a best-effort
+//! basis: the first one that fails for good ends the others. A farewell that is *owed* waits for its
+//! receiver like any event, for up to a day.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use alert::{Event, Farewell, GroupKey, HandlerName, Level};
-use dedup::{QueueId, Waiting};
-use notify::{Attempt, Destination, End, Finished, Handler, Persistence};
+use alert::{AnonymousTopic, Event, Farewell, Forced, GroupKey, HandlerName, Level};
+use dedup::{QueueId, Resumption, Waiting};
+use notify::{Attempt, Destination, End, FAREWELL_TIME, Finished, Handler, Persistence};
 
 use super::group_messages::Context;
 use super::{Effect, Events};
 
-/// The farewells of a deleted handler wait this long, because it may be defined again, under the
-/// same name or another.
-const GRACE: Duration = Duration::from_secs(3);
+/// The events of a deleted handler wait this long, because it may be defined again, under the same
+/// name or another. So do the alerts for a new receiver.
+pub(super) const GRACE: Duration = Duration::from_secs(3);
 
 /// A receiver that keeps no incidents gets no farewell after this time, so that it isn't flooded.
 const MAX_TIME: Duration = Duration::from_mins(1);
@@ -40,22 +41,76 @@ impl Farewells {
 
 /// The earliest time at which a waiting event may be sent, as far as farewells are concerned.
 pub(super) fn not_before(Waiting { event, since }: &Waiting) -> Duration {
-    if event.farewell() == Some(Farewell::HandlerDeleted) { *since + GRACE } else { Duration::ZERO }
+    let is_deleted = event.farewell() == Some(Farewell::HandlerDeleted) || is_orphan(event);
+    if is_deleted { *since + GRACE } else { Duration::ZERO }
+}
+
+/// True for an event that was waiting when its topic handler was deleted.
+fn is_orphan(event: &Event) -> bool {
+    let has_handler = event.forced.as_ref().is_some_and(|forced| !forced.inline.is_empty());
+    has_handler && event.farewell().is_none() && !AnonymousTopic::is(&event.topic)
 }
 
 impl Events {
     /// Call this before a farewell of the `old` handler is passed to delivery.
-    pub(super) fn start_farewell(&mut self, name: &HandlerName, old: &Handler) -> Persistence {
+    pub(super) fn start_farewell(
+        &mut self,
+        name: &HandlerName,
+        old: &Handler,
+        event: &Event,
+        may_retry: bool,
+    ) -> Persistence {
         self.farewells.0.entry(name.clone()).or_default();
-        match self.handlers.active(name) {
-            // The alerts for the new receiver are waiting behind it.
-            Some(new) if new.destination() != old.destination() => Persistence::OneAttempt,
-            Some(_) => Persistence::Retried,
-            None => {
-                self.delivery.set_parallel(name, old.parallel());
-                Persistence::Retried
-            }
+        if self.handlers.active(name).is_none() {
+            self.delivery.set_parallel(name, old.parallel());
         }
+        let is_retried = may_retry && !self.has_moved(name, old, event);
+        if is_retried { Persistence::Retried } else { Persistence::OneAttempt }
+    }
+
+    /// True if the alerts for a new receiver may be waiting behind this farewell.
+    fn has_moved(&self, name: &HandlerName, old: &Handler, event: &Event) -> bool {
+        // A handler that a script gains later gets the name of one that it has lost, but not its queue.
+        let is_other_queue =
+            AnonymousTopic::is(&name.topic) && event.farewell() != Some(Farewell::HandlerChanged);
+        let new = self.handlers.active(name);
+        !is_other_queue && new.is_some_and(|new| new.destination() != old.destination())
+    }
+
+    /// True if an incident would stay open without this farewell, or its receiver is still in use.
+    fn is_owed(&self, name: &HandlerName, old: &Handler, event: &Event) -> bool {
+        !self.has_moved(name, old, event)
+            && (old.keeps_incidents() || self.handlers.sending_like(old).next().is_some())
+    }
+
+    /// Keeps the waiting events of a deleted handler, for a successor with the same destination.
+    /// Returns them with the handler inside.
+    pub(super) fn orphans_of(&self, name: &HandlerName, old: &Handler) -> Vec<Arc<Event>> {
+        let waiting = self.dedup.waiting().filter(|pending| pending.handler == name.handler);
+        let events = waiting.map(|pending| pending.event);
+        let events = events.filter(|event| event.topic == name.topic && event.group.is_none());
+        let forced = Forced::carrying(&name.handler, old.spec(), None);
+        let carrying = |event: Arc<Event>| {
+            if event.forced.as_ref().is_some_and(|forced| !forced.inline.is_empty()) {
+                return event;
+            }
+            Arc::new(Event { forced: Some(forced.clone()), ..Event::clone(&event) })
+        };
+        events.map(carrying).collect()
+    }
+
+    /// True for an event of a deleted handler that has no successor.
+    pub(super) fn is_abandoned(
+        &mut self,
+        name: &HandlerName,
+        old: &Handler,
+        event: &Event,
+    ) -> bool {
+        if !is_orphan(event) {
+            return false;
+        }
+        self.farewells.0.entry(name.clone()).or_default();
+        !self.handlers.sending_like(old).any(|new| *new.spec().topic == *name.topic)
     }
 
     /// What the receiver of the `old` handler gets, or else how the delivery ends.
@@ -67,8 +122,11 @@ impl Events {
     ) -> Result<Arc<Event>, End> {
         let Attempt { handler: name, event, since, .. } = attempt;
         let skipped = |why: &str| End::Skipped(why.to_owned());
-        let is_late = !old.keeps_incidents() && *since + MAX_TIME <= self.now.elapsed;
-        if is_late || self.farewells.has_failed(name, old.destination()) {
+        let is_owed = self.is_owed(name, old, event);
+        let limit =
+            if is_owed || old.keeps_incidents() { FAREWELL_TIME.to_std() } else { MAX_TIME };
+        let has_failed = !is_owed && self.farewells.has_failed(name, old.destination());
+        if *since + limit <= self.now.elapsed || has_failed {
             return Err(skipped("the receiver didn't accept it in time"));
         }
         let Some(policy) = old.policy() else { return Ok(old.outgoing(event)) };
@@ -83,9 +141,10 @@ impl Events {
     pub(super) fn pass_incident_on(&mut self, name: &HandlerName, old: &Handler, end: &Event) {
         let id = end.body.key();
         let reporter = self.group_messages.reporter();
-        let successors = self.handlers.iter().filter(|new| {
-            new.destination() == old.destination() && new.policy().is_some() && !new.has_groups()
-        });
+        let successors = self
+            .handlers
+            .sending_like(old)
+            .filter(|new| new.policy().is_some() && !new.has_groups());
         let report = successors.filter(|new| new.name() != *name).find_map(|new| {
             let name = new.name();
             let state = self.states.last_event(&name.topic, id).filter(|state| new.holds(state))?;
@@ -103,8 +162,18 @@ impl Events {
 
     pub(super) fn farewell_finished(&mut self, finished: &Finished) {
         let Finished { handler: name, event, key, end, .. } = finished;
+        let old = self.handlers.for_event(name, event);
+        if old.as_ref().is_some_and(|old| self.is_owed(name, old, event)) {
+            if matches!(end, End::Postponed { .. }) {
+                self.end_turn(finished);
+                return;
+            }
+            if matches!(end, End::Delivered | End::Skipped(_)) {
+                self.resume(name, Resumption::Delivered(QueueId(*key)));
+            }
+        }
         let is_final = *end != End::Cancelled;
-        if let Some(old) = self.handlers.for_event(name, event).filter(|_| is_final) {
+        if let Some(old) = old.filter(|_| is_final) {
             if matches!(end, End::Postponed { .. } | End::GivenUp(_)) {
                 self.farewells.0.entry(name.clone()).or_default().insert(old.destination());
             }
@@ -139,6 +208,7 @@ impl Events {
 
     /// Forgets the handlers whose farewells are all done.
     pub(crate) fn forget_farewells(&mut self) {
+        self.order.introductions.forget_old(self.now.elapsed);
         if self.farewells.0.is_empty() {
             return;
         }

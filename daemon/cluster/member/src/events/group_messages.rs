@@ -36,6 +36,9 @@ pub(crate) struct GroupMessages {
     queued: BTreeMap<QueueId, GroupKey>,
     /// The message of the last attempt from each queue, until its delivery ends.
     attempted: BTreeMap<QueueId, Message>,
+    /// What a receiver may have after an attempt that got no response, until the group's next report.
+    /// Such a report counts only after a restart or a change of the handler, which end the retries.
+    doubts: BTreeMap<GroupKey, Report>,
     /// The queues whose last message was refused.
     refused: BTreeSet<QueueId>,
     /// How long a group waits for the report of a message that another member has sent.
@@ -96,6 +99,7 @@ impl GroupMessages {
             acknowledgements: Acknowledgements::default(),
             queued: BTreeMap::new(),
             attempted: BTreeMap::new(),
+            doubts: BTreeMap::new(),
             refused: BTreeSet::new(),
             report_wait: Duration(config.delay_per_member.as_nanos() as i64),
         }
@@ -294,6 +298,35 @@ impl GroupMessages {
         Some(event)
     }
 
+    /// Call this when the last attempt from a queue got no response. Returns a report to save, if
+    /// that is news.
+    pub(super) fn note_unanswered(&mut self, now: Time, queue: QueueId) -> Option<Report> {
+        let mut doubt = self.reporter.doubtful_report(now, self.attempted.get(&queue)?);
+        let key = doubt.group_key();
+        if let Some(earlier) = self.doubts.get(&key) {
+            if doubt.alerts.iter().all(|alert| earlier.alert(&alert.id).is_some()) {
+                return None;
+            }
+            doubt.at = earlier.at.plus(Duration(1));
+        }
+        self.doubts.insert(key, doubt.clone());
+        Some(doubt)
+    }
+
+    pub(super) fn doubt(&self, key: GroupKey) -> Option<&Report> {
+        self.doubts.get(&key)
+    }
+
+    pub(super) fn take_doubts(&mut self, name: &HandlerName) -> Vec<Report> {
+        let taken = self.doubts.extract_if(.., |_, doubt| doubt.handler_name() == *name);
+        taken.map(|(_, doubt)| doubt).collect()
+    }
+
+    /// See [`Reporter::settle`].
+    pub(super) fn settle(&mut self, now: Time, name: &HandlerName, until: Time) {
+        self.reporter.settle(now, name, until);
+    }
+
     /// The news in the last attempt from a queue.
     pub(super) fn attempted_news(&self, queue: QueueId) -> &[Arc<Event>] {
         self.attempted.get(&queue).map_or(&[], |message| &message.news)
@@ -350,6 +383,7 @@ impl GroupMessages {
         if !is_news {
             return None;
         }
+        self.doubts.remove(&key);
         self.refused.remove(&queue);
         self.queued.remove(&queue);
         Some(self.reporter.report(key).expect("it was just merged").clone())
@@ -364,6 +398,7 @@ impl GroupMessages {
     /// Call this when all queues have been dropped.
     pub(super) fn forget_queues(&mut self, now: Time) {
         self.attempted.clear();
+        self.doubts.clear();
         self.refused.clear();
         for key in std::mem::take(&mut self.queued).into_values() {
             self.reporter.postpone(key, now);

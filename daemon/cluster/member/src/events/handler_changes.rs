@@ -7,11 +7,14 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use alert::{Event, Farewell, Forced, GroupKey, HandlerName, HandlerSpec, Level, Position};
+use alert::{
+    AnonymousTopic, Event, Farewell, Forced, GroupKey, HandlerName, HandlerSpec, Level, Position,
+};
 use dedup::QueueId;
 use model::{Duration, Str, Time};
 use notify::HandlerChange;
 
+use super::farewells::GRACE;
 use super::reports::placeholder;
 use super::state_index::row_key;
 use super::states::States;
@@ -70,9 +73,15 @@ impl Events {
     ) -> Result<(), String> {
         let old = self.handlers.get(name).cloned();
         let new = self.put_handler(name, spec)?;
+        let has_new_receiver =
+            old.as_ref().is_none_or(|old| old.destination() != new.destination());
         let change = HandlerChange::new(old, Some(new), Farewell::HandlerChanged);
         if let Some(change) = change.filter(|_| follows) {
             self.follow_change(name, &change, self.alerts_of(name));
+        }
+        if follows && has_new_receiver {
+            let until = self.now.wall.plus(Duration(GRACE.as_nanos() as i64));
+            self.group_messages.settle(self.now.wall, name, until);
         }
         Ok(())
     }
@@ -80,9 +89,15 @@ impl Events {
     /// Like [`Self::edit_handler`], for a handler that is gone.
     pub(crate) fn delete_handler(&mut self, name: &HandlerName, follows: bool) {
         let Some(old) = self.handlers.get(name).cloned() else { return };
+        let is_kept = !AnonymousTopic::is(&name.topic) && !old.events_expire();
+        let orphans = if is_kept && follows { self.orphans_of(name, &old) } else { Vec::new() };
         let change = HandlerChange::new(Some(old), None, Farewell::HandlerDeleted);
         let change = change.filter(|_| follows).map(|change| (change, self.alerts_of(name)));
         self.remove_handler(name);
+        for event in orphans {
+            self.dedup.add(self.now.elapsed, &event, &name.handler, None, &self.order);
+            self.save_pending(event, name.handler.clone());
+        }
         if let Some((change, alerts)) = change {
             self.follow_change(name, &change, alerts);
         }
@@ -138,9 +153,15 @@ impl Events {
     ) {
         let carried =
             change.old.iter().map(|old| (name.handler.clone(), old.spec().to_json().into()));
-        let farewell = Forced { inline: carried.collect(), farewell: Some(change.cause) };
+        let farewell =
+            Forced { inline: carried.collect(), farewell: Some(change.cause), is_outdated: false };
         self.farewells.begin(name);
         let had_notify = change.old.as_ref().is_some_and(|old| old.policy().is_some());
+        for doubt in self.group_messages.take_doubts(name) {
+            let key = doubt.group_key();
+            self.merge_report(doubt);
+            self.effects.push_back(Effect::PushReport(key));
+        }
         let continued =
             if had_notify { self.end_groups(name, change, &farewell) } else { Vec::new() };
         for alert in alerts {
@@ -190,10 +211,15 @@ impl Events {
         }
         let reporter = self.group_messages.reporter();
         let report = reporter.report(GroupKey::new(&name.topic, &name.handler, id));
-        let reported = report.map_or(Level::Ok, alert::Report::level);
+        let certain = report.filter(|report| !report.is_uncertain);
+        let reported = certain.map_or(Level::Ok, alert::Report::level);
         if change.resends(state, reported) && !alert.is_level_waiting() {
             last = last.next(last.time);
             let event = Event { previous: change.assumed_level(state), ..placed(state, last) };
+            // The edit of a script has already ended what it ends.
+            if change.has_new_receiver() && !AnonymousTopic::is(&name.topic) {
+                self.order.introductions.add(self.now.elapsed, &event, &name.handler);
+            }
             self.enqueue(&Arc::new(event), vec![name.handler.clone()], None);
         } else if change.adopts(state) && is_told && self.dedup.done(queue) != Position::FIRST {
             self.merge_report(reporter.adopted_report(self.now.wall, name, state));
@@ -205,7 +231,7 @@ impl Events {
 
     /// Moves a state past the events that were queued for it, because a forced recovery or another
     /// edit takes the position after the state.
-    fn advance_state(&mut self, state: &Event, position: Position) {
+    pub(super) fn advance_state(&mut self, state: &Event, position: Position) {
         self.collect(placed(state, position));
         let row = self.states.row(row_key(&state.topic, state.body.key()));
         if let Some(row) = row.filter(|_| self.states.is_persistent()) {
@@ -253,7 +279,7 @@ impl Events {
     }
 }
 
-fn placed(event: &Event, position: Position) -> Event {
+pub(super) fn placed(event: &Event, position: Position) -> Event {
     let mut event = Event { forced: None, ..event.clone() };
     Arc::make_mut(&mut event.body).position = position;
     event

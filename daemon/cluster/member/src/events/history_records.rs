@@ -149,7 +149,11 @@ impl Events {
             End::Skipped(why) => (DeliveryState::Unchanged, why.clone()),
             End::Postponed { .. } => return None,
             End::Cancelled if finished.attempts == 0 => return None,
-            End::Cancelled if self.handlers.for_event(&finished.handler, event).is_none() => {
+            // An event that is still queued waits for a successor of its handler.
+            End::Cancelled
+                if self.handlers.for_event(&finished.handler, event).is_none()
+                    && self.dedup.waiting_in(QueueId(finished.key)).next().is_none() =>
+            {
                 (DeliveryState::GivenUp, "its handler was deleted".to_owned())
             }
             End::Cancelled => {
@@ -209,6 +213,6 @@ impl Events {
 
 fn update(event: &Event, is_raised: bool, deliveries: Vec<DeliveryRecord>) -> Effect {
     let body = Arc::clone(&event.body);
-    let is_forced = event.forced.is_some();
+    let is_forced = event.is_forced_recovery();
     Effect::Output(Output::Record(AlertUpdate { body, is_raised, is_forced, deliveries }))
 }

@@ -86,6 +86,13 @@ impl Events {
         self.restore_windows(collected);
         self.observe_restored(waiting);
 
+        // An event that has been saved again, with its handler, replaces the earlier record.
+        let place =
+            |event: &Event, handler: &str| (QueueId::new(event, handler), event.body.position);
+        let carrying = pending.iter().filter(|(event, _)| event.forced.is_some());
+        let carrying: BTreeMap<_, _> =
+            carrying.map(|(event, handler)| (place(event, handler), Arc::clone(event))).collect();
+
         // The pending events come after the positions, which tell those that are already done.
         for (index, (event, handler)) in pending.into_iter().enumerate() {
             let mut ranges =
@@ -95,6 +102,7 @@ impl Events {
             let is_dropped = ranges.any(|(end, range)| index < *end && range.contains(&position))
                 || expired.get(&queue).is_some_and(|(end, last)| index < *end && position <= *last);
             if !is_dropped {
+                let event = carrying.get(&(queue, position)).cloned().unwrap_or(event);
                 self.resume_pending(event, &handler);
             }
         }
@@ -103,9 +111,9 @@ impl Events {
 
     fn resume_pending(&mut self, event: Arc<Event>, handler: &Str) {
         let event = self.refresh_restored(event);
+        let queue = QueueId::new(&event, handler);
         if self.dedup.add(self.now.elapsed, &event, handler, None, &self.order) {
             // The member may have stopped in the middle of an attempt.
-            let queue = QueueId::new(&event, handler);
             self.dedup.note_uncertain(queue);
             if event.farewell().is_some() {
                 let key = GroupKey::new(&event.topic, handler, event.body.key());
@@ -173,6 +181,7 @@ impl Events {
             }
             Record::Report(report) => {
                 self.group_messages.reporter().report(report.group_key()) == Some(&report)
+                    || self.group_messages.doubt(report.group_key()) == Some(&report)
             }
             Record::Unreported(saved) => {
                 let current =

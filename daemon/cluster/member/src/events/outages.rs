@@ -42,15 +42,20 @@ impl Events {
                 self.expire_missed(queue, key);
                 continue;
             }
+            if event.farewell().is_some() {
+                continue;
+            }
             // The end isn't in the queue if the handler's `match` or `noRecoveries` has kept it out.
             let has_ended = |event: &Event| {
                 let state = self.states.version(&event.topic, event.body.key());
                 state.is_some_and(|state| {
                     state.level == Level::Ok && event.body.position < state.position
-                })
+                }) && self.firing_topics(event).is_empty()
             };
+            let newest = self.dedup.waiting_in(queue).last().expect("it has an event").event;
+            let has_ended = newest.farewell().is_none() && has_ended(&newest);
             let timeout = self.delivery_timeout;
-            self.dedup.expire(self.now.elapsed, queue, timeout, has_ended, &self.order);
+            self.dedup.expire(self.now.elapsed, queue, timeout, |_| has_ended, &self.order);
         }
     }
 

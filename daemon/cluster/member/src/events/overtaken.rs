@@ -126,37 +126,6 @@ impl Events {
         }
     }
 
-    /// Each version of a task has its own queue, so the last event of one can arrive after a newer
-    /// event of the next. Call this when an event has been delivered, and has left its queue.
-    pub(super) fn resend_other_version(&mut self, old: &Event, handler: &Str) {
-        let id = old.body.key();
-        let Some(StateVersion { position, level, .. }) = self.states.version(&old.topic, id) else {
-            return;
-        };
-        if position <= old.body.position || level == old.body.level {
-            return;
-        }
-        let Some(state) = self.states.topics().stored(&old.topic, id) else { return };
-        let origin = &state.origin;
-        let is_quiet = level == Level::Ok && origin.no_recoveries;
-        // An edit that has ended an alert may raise it again from a node with another name.
-        let is_successor = origin.source == old.body.source
-            || (old.forced.is_some() && origin.task == old.body.data.task);
-        if !is_successor || origin.version == old.version || is_quiet {
-            return;
-        }
-        let mut repeat = Event::from_state(old.topic.clone(), id.clone(), position, state);
-        let new_queue = QueueId::new(&repeat, handler);
-        let is_empty = |queue| self.dedup.waiting_in(queue).next().is_none();
-        let is_last = is_empty(QueueId::new(old, handler)) && is_empty(new_queue);
-        let done = self.dedup.done(new_queue);
-        if is_last && position <= done {
-            repeat.previous = old.body.level;
-            Arc::make_mut(&mut repeat.body).position = done.next(done.time);
-            self.enqueue(&Arc::new(repeat), vec![handler.clone()], None);
-        }
-    }
-
     /// The state of an alert as an event, unless it has the level of the `old` one.
     fn repeat_after(&self, old: &Event, handler: &str) -> Option<Event> {
         let id = old.body.key();

@@ -38,6 +38,7 @@ impl Events {
         self.corrections.drop_if_contradicted(&event);
         let before = self.state_before(&event);
         let event = self.collect(event);
+        self.drop_introductions_ended_by(&event);
         let handlers = if event.body.quiet {
             Vec::new()
         } else {
@@ -45,14 +46,14 @@ impl Events {
         };
         self.enqueue(&event, handlers, None);
         self.push_state(&event.topic, &event.body);
-        if !event.body.quiet {
-            self.publish(&event);
-        }
+        self.publish(&event);
     }
 
     /// The state that an event replaces, if a handler needs it to find the end of an incident.
     fn state_before(&self, event: &Event) -> Option<Arc<Event>> {
-        self.handlers.external(&event.topic).find(|(_, handler)| handler.overrides_match())?;
+        self.handlers
+            .external(&event.topic)
+            .find(|(_, handler)| handler.may_end_incident(event))?;
         let state = self.states.last_event(&event.topic, event.body.key())?;
         (state.body.position < event.body.position).then_some(state)
     }
@@ -68,6 +69,17 @@ impl Events {
         }
     }
 
+    pub(super) fn push_state_to_all(&mut self, topic: &str, key: &str) {
+        let row = row_key(topic, key);
+        self.effects.extend(self.order.peers().map(|peer| Effect::PushState(peer, row)));
+    }
+
+    /// Writes the new version of a waiting event to the journal.
+    pub(super) fn save_pending(&mut self, event: Arc<Event>, handler: Str) {
+        let record = Record::Event { event, handlers: vec![handler], is_state: false };
+        self.effects.push_back(Effect::Write(record));
+    }
+
     /// Queues an event for these handlers, and writes it to the journal. Returns the number of
     /// queues it was new to.
     pub(super) fn enqueue(
@@ -79,7 +91,7 @@ impl Events {
         let now = self.now.elapsed;
         handlers.retain(|handler| self.dedup.add(now, event, handler, from, &self.order));
         let event = Arc::clone(event);
-        let is_state = self.states.is_persistent() && event.farewell().is_none();
+        let is_state = self.states.is_persistent() && !event.is_only_for_handler();
         let count = handlers.len();
         if count > 0 || (is_state && from.is_none()) {
             self.effects.push_back(Effect::Write(Record::Event { event, handlers, is_state }));
@@ -111,6 +123,13 @@ impl Events {
     pub(super) fn last_position(&self, event: &Event) -> Position {
         let done = self.queues_of(event).map(|queue| self.dedup.done(queue));
         done.fold(self.states.position(&event.topic, event.body.key()), Position::max)
+    }
+
+    /// Like [`Self::last_position`], and at least the position of the waiting events.
+    pub(super) fn last_queued_position(&self, event: &Event) -> Position {
+        let waiting = self.queues_of(event).flat_map(|queue| self.dedup.waiting_in(queue));
+        let waiting = waiting.map(|pending| pending.event.body.position);
+        waiting.fold(self.last_position(event), Position::max)
     }
 
     pub(super) fn queues_of(&self, event: &Event) -> impl Iterator<Item = QueueId> {
@@ -147,7 +166,7 @@ impl Events {
             // The handler was deleted, or belongs to a script that does not run here.
             return;
         }
-        let is_new = event.farewell().is_none()
+        let is_new = !event.is_only_for_handler()
             && self.states.position(&event.topic, event.body.key()) < event.body.position;
         let event = if is_new { self.collect(Event::clone(&event)) } else { event };
         let added = self.enqueue(&event, vec![name.handler], Some(from));
@@ -169,7 +188,7 @@ impl Events {
         if collected.remembered {
             self.state_changed(&collected.event.topic, collected.event.body.key());
         }
-        if collected.event.forced.is_some() && collected.event.changed() {
+        if collected.event.is_forced_recovery() && collected.event.changed() {
             self.announce_ending(&collected.event.body);
         }
         self.hide_unless_running(&collected.event.topic);
@@ -178,6 +197,10 @@ impl Events {
 
     /// Runs the `publish` and `aggregate` handlers.
     fn publish(&mut self, event: &Event) {
+        self.publisher.end_copies(&self.handlers, &self.states.topics(), event);
+        if event.body.quiet {
+            return;
+        }
         let is_silenced =
             self.handlers.has_aggregates() && self.order.silenced_until(event).is_some();
         for reason in self.publisher.publish(&mut self.handlers, self.now.wall, event, is_silenced)
@@ -203,7 +226,7 @@ impl Events {
             // A silence or a failure may hold back an earlier end, which the recovery then replaces.
             let is_owed = || {
                 event.body.level == Level::Ok
-                    && handler.overrides_match()
+                    && handler.may_end_incident(event)
                     && self.dedup.waiting_in(QueueId::new(event, &id)).next().is_some()
             };
             let ends = verdict == Verdict::Filtered

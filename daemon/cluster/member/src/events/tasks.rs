@@ -126,6 +126,7 @@ impl Events {
 
     /// Drops retired handlers and stopped tasks that have no pending events left.
     pub(crate) fn drop_retired(&mut self) {
+        self.carry_retired_handlers();
         for name in self.handlers.retired_in(|topic| !self.dedup.is_busy(topic)) {
             self.remove_handler(&name);
         }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use alert::Level::{self, Critical, Ok, Warning};
-use alert::{Correction, Event, Source};
+use alert::{Correction, DefaultId, Event, Source};
 use rpc::TaskProgress;
 
 use super::world::{World, event};
@@ -154,6 +154,9 @@ fn the_recovery_of_another_rule_is_corrected_only_if_they_share_the_id_by_defaul
             body.id = id.into();
             body.source = Source::for_node(None, task, "alert2");
             body.data.task = task.into();
+            let rule = DefaultId { task: task.into(), node: None, measurement: None, tags: None };
+            // The other rule runs on a member that doesn't keep rules apart yet.
+            body.default_id = (task == "t" && body.has_default_id()).then(|| Arc::new(rule));
             event
         };
         raise(&mut world, &ALL, &raised_by("t", 1, Critical));

@@ -1,6 +1,8 @@
 //! Receivers keep the right levels when alerts leave a handler's `match`, and when handlers are
 //! edited or deleted.
 
+mod default_ids;
+mod published;
 mod random;
 
 use std::sync::Arc;
@@ -25,6 +27,7 @@ fn spec(topic: &str, id: &str, text: &str) -> HandlerSpec {
     let words: Vec<&str> = text.split(' ').collect();
     let (kind, options) = match words[..2] {
         ["pager", key] => ("pagerduty2", json!({"routing-key": key})),
+        ["publish", topic] => ("publish", json!({"topics": [topic]})),
         ["exec", program] => ("exec", json!({"prog": program})),
         [_, host] => ("post", json!({"url": format!("http://{host}")})),
         _ => unreachable!(),
@@ -219,9 +222,72 @@ fn an_old_receiver_that_is_gone_gets_one_attempt_and_delays_nothing() {
             }
         }));
         define(&mut world, 0, "h", &format!("post b{feature}"));
-        world.run(SECOND);
+        // The alert waits for three seconds, in case the same change ends it.
+        world.run(4 * SECOND);
         assert_eq!(world.attempts.len(), 2, "{members} members,{feature}");
         assert_eq!(sent(&mut world), "x OK to a, x CRITICAL to b", "{members} members,{feature}");
+    }
+}
+
+#[test]
+fn a_new_receiver_is_not_paged_for_an_alert_that_the_same_change_ends() {
+    for (old, new, expect) in [
+        ("pager a", "pager b", "x OK to a, x OK to b"),
+        ("post a notify", "post b notify", "x OK to a"),
+        ("post a grouped", "post b grouped", "cpu/h OK to a"),
+        ("", "pager b", "x OK to b"),
+        ("", "pager b notify", ""),
+    ] {
+        for members in [1, 3] {
+            let mut world = firing(members, old, Critical);
+            define(&mut world, 0, "h", new);
+            world.run(SECOND);
+            for member in 0..members {
+                let alerts = [(TOPIC.into(), "x".into(), None)].into();
+                let reason = crate::Ending::task_change("t", "was deleted");
+                let ending = crate::Ending { alerts, inline: [].into(), reason };
+                world.input(member, Input::EndAlerts(ending));
+            }
+            assert_eq!(sent(&mut world), expect, "{old} becomes {new}, {members} members");
+        }
+    }
+}
+
+#[test]
+fn a_renamed_handler_keeps_the_events_that_its_failing_receiver_has_missed() {
+    for (successor, expect) in
+        [("post a", "x CRITICAL to a, x OK to a, y WARNING to a"), ("post b", ""), ("", "")]
+    {
+        for members in [1, 3] {
+            let mut world = firing(members, "post a", Level::Ok);
+            world.outcome = Outcome::Unavailable { text: "404".into() };
+            raise(&mut world, "x", Critical);
+            raise(&mut world, "x", Level::Ok);
+            raise(&mut world, "y", Warning);
+            define(&mut world, 0, "h", "");
+            define(&mut world, 0, "renamed", successor);
+            sent(&mut world);
+            world.outcome = Outcome::Delivered;
+            world.run(MINUTE);
+            assert_eq!(sent(&mut world), expect, "{successor}, {members} members");
+            assert_eq!(world.member(0).pending_count(), 0, "{successor}, {members} members");
+        }
+    }
+}
+
+#[test]
+fn a_deleted_pager_resolves_its_incidents_when_it_is_back_within_a_day() {
+    for handler in ["pager a", "pager a notify"] {
+        for (hours, expect) in [(2, "x OK to a"), (25, "")] {
+            let mut world = firing(1, handler, Critical);
+            world.outcome = Outcome::Failed { retryable: true, text: "503".into() };
+            define(&mut world, 0, "h", "");
+            world.run(Duration::from_hours(hours));
+            sent(&mut world);
+            world.outcome = Outcome::Delivered;
+            assert_eq!(sent(&mut world), expect, "{handler}, {hours} hours");
+            assert_eq!(world.member(0).pending_count(), 0, "{handler}, {hours} hours");
+        }
     }
 }
 
@@ -257,11 +323,11 @@ fn a_handler_that_is_defined_again_or_renamed_resolves_nothing() {
         ("pager a", "renamed", "pager a", "x CRITICAL to a"),
         ("pager a", "h", "pager b", "x OK to a, x CRITICAL to b"),
         ("post a notify", "h", "post a notify", ""),
-        ("post a notify", "renamed", "post a notify", "x CRITICAL to a"),
+        ("post a notify", "renamed", "post a notify", ""),
         ("pager a late", "renamed", "pager a late", ""),
         ("pager a", "renamed", "pager a late", ""),
         ("post a notify", "h", "post b notify", "x OK to a, x CRITICAL to b"),
-        ("post a notify", "other", "post b notify", "x CRITICAL to b, x OK to a"),
+        ("post a notify", "other", "post b notify", "x OK to a, x CRITICAL to b"),
         ("post a notify", "other", "post a grouped", "cpu/other CRITICAL to a, x OK to a"),
     ] {
         let mut world = firing(3, old, Critical);
@@ -406,28 +472,5 @@ fn an_edit_of_a_script_moves_the_alerts_of_its_handlers() {
             }
             assert_eq!(sent(&mut world), expect, "{old:?} becomes {new:?}, {members} members");
         }
-    }
-}
-
-#[test]
-fn a_rule_does_not_resolve_the_incident_of_another_one_with_the_default_id() {
-    for (id, other, expect) in [
-        ("cpu:nil", "pager a", ""),
-        ("cpu:nil", "pager b", "cpu:nil OK to b"),
-        ("shared", "pager a", "shared OK to a"),
-    ] {
-        let mut world = World::cluster(3);
-        for member in 0..3 {
-            start_script(&mut world, member, "space", 1, &["pager a"]);
-            start_script(&mut world, member, "inodes", 1, &[other]);
-        }
-        world.run(15 * SECOND);
-        raise_by(&mut world, "space", id, Critical);
-        raise_by(&mut world, "inodes", id, Critical);
-        sent(&mut world);
-        raise_by(&mut world, "inodes", id, Level::Ok);
-        assert_eq!(sent(&mut world), expect, "{id}, {other}");
-        raise_by(&mut world, "space", id, Level::Ok);
-        assert_eq!(sent(&mut world), format!("{id} OK to a"), "{id}, {other}");
     }
 }

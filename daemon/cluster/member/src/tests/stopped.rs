@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use alert::HandlerSpec;
+use alert::{HandlerSpec, Level};
 use notify::Outcome;
 use rpc::{ClusterState, RegisterKey};
 
@@ -60,10 +60,20 @@ fn assert_arrives(world: &mut World, within: Duration) {
 }
 
 #[test]
-fn events_of_a_task_outlive_its_stop_its_change_and_its_end() {
-    for inputs in
-        [vec![stopped(false)], vec![stopped(true)], vec![stopped(false), started(&["tcp0"])]]
-    {
+fn an_event_of_a_deleted_task_arrives_and_is_followed_by_its_end() {
+    let mut world = waiting();
+    world.input(0, stopped(true));
+    world.outcome = Outcome::Delivered;
+    let before = world.attempts.len();
+    world.run(10 * SECOND);
+    let levels = world.attempts[before..].iter().map(|(event, _)| event.body.level);
+    assert_eq!(levels.collect::<Vec<_>>(), [Level::Critical, Level::Ok]);
+    assert_eq!(world.member(0).pending_count(), 0);
+}
+
+#[test]
+fn events_of_a_task_outlive_its_stop_and_its_change() {
+    for inputs in [vec![stopped(false)], vec![stopped(false), started(&["tcp0"])]] {
         let mut world = waiting();
         for input in inputs {
             world.input(0, input);

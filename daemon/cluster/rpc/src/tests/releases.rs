@@ -52,8 +52,10 @@ fn what_earlier_releases_wrote_means_the_same() {
     recording.check("precisions", &[Nanos, Micros, Millis, Seconds, Minutes, Hours]);
     recording.check("guessed precision", &Precision::Auto);
     recording.check("levels", &Level::ALL);
-    recording
-        .check("forced", &Forced { inline: [("h".into(), "{}".into())].into(), farewell: None });
+    recording.check(
+        "forced",
+        &Forced { inline: [("h".into(), "{}".into())].into(), ..Forced::default() },
+    );
     let farewells = [Farewell::HandlerChanged, Farewell::HandlerDeleted, Farewell::TopicDeleted];
     let farewells = farewells.map(|why| Forced { farewell: Some(why), ..Forced::default() });
     recording.check("farewells", &farewells);
@@ -67,6 +69,13 @@ fn what_earlier_releases_wrote_means_the_same() {
     recording.check("inserted values", &body);
     recording.check("inserted values in a state", &body.state());
     recording.check("inserted values in a reading", &alert::Reading::from_body(&body));
+    recording.check("outdated", &Forced { is_outdated: true, ..Forced::default() });
+    recording.check("key with a rule", &body.with_key(alert::join_key(&"cpu:nil".into(), "t")));
+    let (node, measurement) = (Some("alert2".into()), Some("cpu".into()));
+    let rule =
+        alert::DefaultId { task: "t".into(), node, measurement, tags: Some(vec!["a".into()]) };
+    let tasks = TaskList { behaviour: 1, default_ids: vec![rule], ..Default::default() };
+    recording.check("default IDs", &tasks);
     expect_file!["recorded.txt"].assert_eq(recording.text());
 }
 

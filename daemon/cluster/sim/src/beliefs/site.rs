@@ -241,6 +241,14 @@ impl Site {
         pairs.into_iter().filter(|(old, new)| old != new).map(|(old, _)| old).collect()
     }
 
+    /// True if the rule `rack` has gained a filter on a tag since the `old` site.
+    pub(super) fn excludes_more_of_racks(&self, old: &Self) -> bool {
+        let has_filter = |site: &Self| {
+            site.rules.iter().any(|rule| rule.task == "rack" && rule.filter == Filter::Tag)
+        };
+        has_filter(self) && !has_filter(old)
+    }
+
     /// The alerts that are firing at a time, and are meant for a receiver.
     pub(super) fn meant_for(
         &self,

@@ -7,6 +7,7 @@ use std::time::Duration;
 use super::receivers::{Address, Receiver, Subject};
 use super::site::{Measurements, Site};
 use crate::host::COLLECT_INTERVAL;
+use crate::observed::EventName;
 use crate::world::World;
 
 /// Without a failure, news is at most this old when it arrives. After one, it arrives within this
@@ -66,8 +67,17 @@ impl Course {
         };
         let mut faults: Vec<_> = addresses.into_iter().flat_map(judge).collect();
         for (n, machine) in world.machines.iter().enumerate() {
-            let pending = machine.member.as_ref().expect("all are up").pending().count();
-            faults.extend((pending > 0).then(|| format!("m{n} still has {pending} events")));
+            let pending = machine.member.as_ref().expect("all are up").pending();
+            // A rule that repeats its level always has events on their way.
+            let pending = pending
+                .filter(|pending| EventName::from(&*pending.event).time() + MAX_DELAY < world.now);
+            faults.extend(pending.map(|pending| {
+                format!(
+                    "m{n} still has {} for {}",
+                    EventName::from(&*pending.event),
+                    pending.handler
+                )
+            }));
         }
         faults
     }
@@ -116,6 +126,12 @@ impl Course {
     }
 
     fn was_always_meant(&self, address: Address, alert: &Subject, times: Range<Duration>) -> bool {
+        // An edit ends an ID whose highest group it excludes, and another group raises it again.
+        let mut edits = self.sites.windows(2).filter(|pair| times.contains(&pair[1].0));
+        if &*alert.task == "rack" && edits.any(|pair| pair[1].1.excludes_more_of_racks(&pair[0].1))
+        {
+            return false;
+        }
         let ends = self.sites.iter().skip(1).map(|(at, _)| *at).chain([Duration::MAX]);
         self.sites.iter().zip(ends).all(|((start, site), end)| {
             let earlier = |at: &Duration| at.checked_sub(COLLECT_INTERVAL);

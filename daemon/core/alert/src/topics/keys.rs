@@ -84,7 +84,7 @@ impl Topics {
         states.filter_map(|(key, _)| self.alert(topic, key)).collect()
     }
 
-    fn any(&self, topic: &str) -> Option<&Topic> {
+    pub(super) fn any(&self, topic: &str) -> Option<&Topic> {
         self.open.get(topic).or_else(|| self.closed.get(topic))
     }
 }
@@ -135,7 +135,7 @@ impl Topic {
 }
 
 impl Entry {
-    fn raised_by(&self) -> (&Str, &Source) {
+    pub(super) fn raised_by(&self) -> (&Str, &Source) {
         match self {
             Self::Event(event) => (&event.body.data.task, &event.body.source),
             Self::Restored(state) => (&state.origin.task, &state.origin.source),

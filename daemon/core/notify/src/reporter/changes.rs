@@ -2,21 +2,31 @@
 
 use std::sync::Arc;
 
-use alert::{Event, Farewell, GroupKey, HandlerName, Insertions, Level, Report, ReportedAlert};
+use alert::{
+    Event, Farewell, GroupKey, HandlerName, Insertions, Level, Position, Report, ReportedAlert,
+};
 use model::{Duration, Str, Time};
 
 use super::group::Group;
-use super::{Facts, Reporter, message};
+use super::{Facts, Message, Reporter, message};
 use crate::Policy;
 
 /// No farewell waits for longer than this.
-const FAREWELL_TIME: Duration = Duration::from_secs(3600);
+pub const FAREWELL_TIME: Duration = Duration::from_secs(24 * 3600);
 
 impl Reporter {
     /// The IDs of a handler's groups, each with the level that its receiver has.
     pub fn groups_of(&self, name: &HandlerName) -> impl Iterator<Item = (&Str, Level)> {
         let groups = self.groups.values().filter(move |group| group.handler == *name);
         groups.map(|group| (&group.id, group.level))
+    }
+
+    /// Holds back the messages of a handler that has a new receiver. The alerts that become due in
+    /// the meantime, and end before `until`, aren't sent: the same change may be ending them.
+    pub fn settle(&mut self, now: Time, name: &HandlerName, until: Time) {
+        for group in self.groups.values_mut().filter(|group| group.handler == *name) {
+            group.settling = now..until;
+        }
     }
 
     /// Keeps the report of a group for its farewell, even if its handler is gone.
@@ -43,7 +53,9 @@ impl Reporter {
 
         let what = match farewell {
             Farewell::HandlerDeleted | Farewell::TopicDeleted => "was deleted",
-            Farewell::HandlerChanged => "was changed and no longer sends this notification",
+            Farewell::HandlerChanged | Farewell::Outdated => {
+                "was changed and no longer sends this notification"
+            }
         };
         let body = Arc::make_mut(&mut event.body);
         body.message =
@@ -58,6 +70,28 @@ impl Reporter {
         let report = self.report(key).filter(|report| report.level() != Level::Ok)?;
         let ended = |alert: &ReportedAlert| ReportedAlert { level: Level::Ok, ..alert.clone() };
         Some(report.followed_by(now, report.alerts.iter().map(ended)))
+    }
+
+    /// The report of a group after an attempt that got no response, so that the receiver may have
+    /// either this message or the last one. Alerts that only this one has are listed at the lowest
+    /// level, so that their true levels are still news.
+    pub fn doubtful_report(&self, now: Time, message: &Message) -> Report {
+        let attempted = message.report(now);
+        let known = self.report(attempted.group_key());
+        let firing = |alert: &&ReportedAlert| alert.level != Level::Ok;
+        let mut alerts: Vec<_> =
+            known.iter().flat_map(|known| &known.alerts).filter(firing).cloned().collect();
+        alerts.extend(attempted.alerts.iter().filter(firing).map(|alert| ReportedAlert {
+            level: Level::Info,
+            position: Position::FIRST,
+            ..alert.clone()
+        }));
+        alerts.sort_by(|a, b| a.id.cmp(&b.id));
+        alerts.dedup_by(|later, earlier| later.id == earlier.id);
+        // The report of a later attempt must outrank it, also by another member's clock.
+        let at =
+            known.map_or(now.minus(Duration::from_secs(60)), |known| known.at.plus(Duration(1)));
+        Report { at, alerts, is_uncertain: true, ..attempted }
     }
 
     /// The report of an alert that a handler sent before it had `notify`.

@@ -1,6 +1,7 @@
 //! One group of one handler: its alerts, and how they differ from its last report.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 use std::sync::Arc;
 
 use alert::{Event, GroupKey, HandlerName, Level, Position, Report, ReportedAlert};
@@ -37,6 +38,8 @@ pub(super) struct Group {
     pub(super) is_due: bool,
     /// No message becomes due before this time. See [`super::Reporter::postpone`].
     pub(super) not_before: Time,
+    /// See [`super::Reporter::settle`].
+    pub(super) settling: Range<Time>,
     /// Acknowledgements made up to this time aren't forwarded to the pager, because they already
     /// were, or because the incident has grown since.
     pub(super) forwards_after: Time,
@@ -60,6 +63,7 @@ impl Group {
             improved_at: None,
             is_due: false,
             not_before: Time::default(),
+            settling: Time::default()..Time::default(),
             forwards_after: Time::default(),
             kept_until: Time::default(),
             timer: None,
@@ -103,7 +107,12 @@ impl Group {
 
     /// Moves the times that are now in the future back to `now`.
     pub(super) fn rewind(&mut self, now: Time) {
-        let times = [&mut self.reported_at, &mut self.heard_at, &mut self.not_before];
+        let times = [
+            &mut self.reported_at,
+            &mut self.heard_at,
+            &mut self.not_before,
+            &mut self.settling.end,
+        ];
         let times = times.into_iter().chain(&mut self.improved_at);
         for time in times.chain(self.candidates.values_mut().map(|candidate| &mut candidate.since))
         {

@@ -46,12 +46,13 @@ impl Group {
         let refresh = refresh.map(|every| Next::Message(self.reported_at.plus(every)));
         let is_uncertain = self.report.as_ref().is_some_and(|report| report.is_uncertain);
         let repair = is_uncertain.then(|| Next::Message(self.heard_at.plus(SYNC_TIME)));
+        let not_before = self.not_before.max(self.settling.end);
         let mut is_due = false;
         let mut look_at = Vec::new();
         for next in firing.chain(ended).chain(refresh).chain(repair) {
             match next {
-                Next::Message(at) if at.max(self.not_before) <= facts.now => is_due = true,
-                Next::Message(at) => look_at.push(at.max(self.not_before)),
+                Next::Message(at) if at.max(not_before) <= facts.now => is_due = true,
+                Next::Message(at) => look_at.push(at.max(not_before)),
                 Next::Look(at) => look_at.push(at),
                 Next::Nothing => {}
             }

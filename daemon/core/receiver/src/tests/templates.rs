@@ -63,6 +63,19 @@ fn every_template_is_rendered() {
 }
 
 #[test]
+fn a_part_that_fails_for_one_event_does_not_cost_the_alert() {
+    const FAILING: &str = "{{ if gt .Fields.bay 1 }}high{{ end }}";
+    for (kind, options) in [
+        ("alerta", json!({"value": FAILING, "service": [FAILING], "attributes": {"a": FAILING}})),
+        ("pagerduty2", json!({"links": [{"href": FAILING}]})),
+        ("servicenow", json!({"node": FAILING})),
+    ] {
+        let request = sent(kind, options, "north");
+        assert!(request.contains("hot") && !request.contains("high"), "{kind}: {request}");
+    }
+}
+
+#[test]
 fn a_value_cannot_add_a_header() {
     let options = json!({"url": "http://x", "headers": {"X-Bay": "{{ .Fields.bay }}"}});
     let request = sent("post", options, "a\r\nX-Admin: 1\n");

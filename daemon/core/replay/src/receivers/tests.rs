@@ -39,7 +39,7 @@ fn an_event_goes_to_the_handlers_that_want_it_and_on_to_other_topics() {
     assert_eq!(shown(&first), expect);
     let again = receivers.raise(at(6), event("cpu", Level::Critical, false));
     assert_eq!(shown(&again), expect[1..].iter().map(|e| e.replace('5', "6")).collect::<Vec<_>>());
-    assert_eq!(receivers.state("cpu", "x").map(|state| state.level), Some(Level::Critical));
+    assert_eq!(receivers.state("cpu", "x", None).map(|state| state.level), Some(Level::Critical));
 }
 
 #[test]
@@ -58,7 +58,7 @@ fn a_pager_gets_the_end_of_an_incident_that_leaves_its_match() {
 fn a_quiet_event_changes_the_state_and_nobody_is_told() {
     let mut receivers = receivers(&[]);
     assert!(receivers.raise(at(5), event("cpu", Level::Critical, true)).is_empty());
-    assert!(receivers.state("cpu", "x").is_some());
+    assert!(receivers.state("cpu", "x", None).is_some());
 }
 
 #[test]

@@ -72,8 +72,8 @@ fn a_long_outage_costs_one_request_a_minute_and_its_end_sends_only_what_matters(
 
 #[test]
 #[ignore = "takes minutes"]
-fn so_does_an_outage_of_hours_with_ten_thousand_alerts() {
-    check_long_outage(3, 10_000, Refuses, 120 * MINUTE);
+fn so_does_an_outage_of_a_week_with_ten_thousand_alerts() {
+    check_long_outage(3, 10_000, Refuses, Duration::from_hours(7 * 24));
 }
 
 #[test]

@@ -49,13 +49,7 @@ pub(super) fn random(seed: u64, members: usize) -> Vec<Step> {
             }
             11..17 => {
                 let handler = pick(rng, &HANDLERS);
-                let behaviour = match behaviour(rng) {
-                    // A handler with `notify` doesn't remember a lost response over a restart. See
-                    // "Duplicates and losses" in `REPORTS.md`.
-                    Behaviour::LosesResponses if handler == "notify" && kills => Behaviour::Fails,
-                    behaviour => behaviour,
-                };
-                steps.push(Step::Behave(handler, behaviour));
+                steps.push(Step::Behave(handler, behaviour(rng)));
             }
             17 => steps.push(Step::Wait(TIMEOUT + 2 * MINUTE)),
             20.. if members > 1 || down.is_none() => {

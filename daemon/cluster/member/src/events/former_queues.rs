@@ -1,0 +1,245 @@
+//! Keeps a receiver right when an event arrives from a queue that its alert has left.
+//!
+//! A queue belongs to one version of a task and one handler. After an edit of either, a receiver that
+//! was failing can get the rest of the former queue after the newer events of another one. So the
+//! last event of a former queue is compared with what its receiver should have now, and the
+//! difference is sent.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use alert::{
+    AnonymousTopic, Event, Farewell, Forced, GroupKey, HandlerName, HandlerSpec, Level, Report,
+};
+use dedup::{PendingEvent, QueueId};
+use model::Str;
+use notify::{End, Finished, Handler};
+
+use super::handler_changes::placed;
+use super::{Effect, Events};
+
+/// An event that has waited for this long may have been overtaken by those of other queues.
+const DELAY: Duration = Duration::from_secs(5);
+
+/// After this time, every member has had its turn with an event of a stopped task.
+const RETIREMENT: Duration = Duration::from_secs(30);
+
+/// What a receiver should have of an alert.
+enum Truth {
+    /// The alert is firing for this handler, which has the same destination.
+    Held(Arc<Handler>, Arc<Event>),
+    /// The alert is firing, but no longer for this receiver.
+    Elsewhere,
+    Ended,
+    /// Another queue has yet to tell the receiver, or the task is between two versions.
+    Undecided,
+}
+
+impl Events {
+    /// The handler for which an alert is firing again, if this is an end from a former queue.
+    pub(super) fn overtaken_by(
+        &self,
+        name: &HandlerName,
+        sender: &Handler,
+        end: &Event,
+    ) -> Option<HandlerName> {
+        match self.truth_after(name, sender, end)? {
+            Truth::Held(holder, _) => Some(holder.name()),
+            _ => None,
+        }
+    }
+
+    /// Queues what a receiver needs after an event of a former queue. Call it when the delivery has
+    /// ended, and before de-duplication learns of that.
+    pub(super) fn repair_after(&mut self, finished: &Finished) {
+        let Finished { handler: name, event, end, .. } = finished;
+        let Some(sender) = self.handlers.for_event(name, event) else { return };
+        let told = match end {
+            End::Delivered => sender.outgoing(event).body.level,
+            End::Skipped(_) => event.previous,
+            _ => return,
+        };
+        let gets_ends = event.body.data.recoverable
+            && !sender.events_expire()
+            && (sender.keeps_incidents() || sender.takes(&event.at(Level::Ok)));
+        match self.truth_after(name, &sender, event) {
+            Some(Truth::Held(holder, state)) if state.body.level != told => {
+                self.resend(&holder, &state, told);
+            }
+            Some(Truth::Elsewhere)
+                if told != Level::Ok && gets_ends && sender.keeps_incidents() =>
+            {
+                self.take_back(name, &sender, event, told);
+            }
+            Some(Truth::Ended) if told != Level::Ok && gets_ends => {
+                self.take_back(name, &sender, event, told);
+            }
+            _ => {}
+        }
+    }
+
+    /// Returns `None` unless this is the last event of a former queue.
+    fn truth_after(&self, name: &HandlerName, sender: &Handler, event: &Event) -> Option<Truth> {
+        if !self.has_left_queue(name, sender, event) {
+            return None;
+        }
+        let own_queue = QueueId::new(event, &name.handler);
+        let last = self.dedup.waiting_in(own_queue).last();
+        let last = last.filter(|last| last.event.body.position == event.body.position)?;
+        let was_delayed =
+            self.dedup.is_uncertain(own_queue) || last.since + DELAY <= self.now.elapsed;
+
+        let (key, task) = (event.body.key(), &event.body.data.task);
+        let may_have_it = |other: &&Arc<Handler>| {
+            !other.has_groups()
+                && AnonymousTopic::task_of(&other.spec().topic).is_none_or(|owner| owner == &**task)
+        };
+        for other in self.handlers.sending_like(sender).filter(may_have_it) {
+            let HandlerName { topic, handler } = other.name();
+            let state = self.states.last_event(&topic, key);
+            let Some(state) = state.filter(|state| state.body.data.task == *task) else { continue };
+            let is_held = if other.policy().is_some() {
+                let reporter = self.group_messages.reporter();
+                let report = reporter.report(GroupKey::new(&topic, &handler, key));
+                report.is_some_and(|report| report.level() != Level::Ok)
+            } else {
+                let queue = QueueId::new(&state, &handler);
+                let is_sent = state.body.position <= self.dedup.done(queue);
+                if queue != own_queue && !is_sent && !was_delayed {
+                    return Some(Truth::Undecided);
+                }
+                other.holds(&state)
+            };
+            if is_held {
+                return Some(Truth::Held(Arc::clone(other), state));
+            }
+        }
+
+        let firing_in = self.firing_topics(event);
+        let lacks_handlers = |topic: &Str| {
+            AnonymousTopic::is(topic) && self.handlers.for_topic(topic).next().is_none()
+        };
+        Some(match &firing_in[..] {
+            [] => Truth::Ended,
+            topics if topics.iter().any(lacks_handlers) => Truth::Undecided,
+            _ => Truth::Elsewhere,
+        })
+    }
+
+    /// True if the next event of an alert would go to another queue than this one of `sender`.
+    fn has_left_queue(&self, name: &HandlerName, sender: &Handler, event: &Event) -> bool {
+        let body = &event.body;
+        if event.group.is_some() || event.farewell().is_some() || body.source.is_replay() {
+            return false;
+        }
+        if event.forced.is_some() {
+            let is_active = self.handlers.active(name).is_some_and(|active| {
+                active.destination() == sender.destination() && active.policy().is_none()
+            });
+            let is_stopped =
+                AnonymousTopic::is(&name.topic) && !self.tasks.is_running(&body.data.task);
+            if event.is_forced_recovery() || !(is_active || is_stopped) {
+                return true;
+            }
+        }
+        // The handler has gained `notify`, and now sends messages from another queue.
+        if sender.policy().is_some() {
+            return true;
+        }
+        let is_other_version = |state: &Event| {
+            state.version != event.version && state.body.data.task == body.data.task
+        };
+        if self.is_running_anywhere(event) {
+            // Members switch to a new version at different moments.
+            let state = self.states.version(&event.topic, body.key());
+            let is_overtaken = state
+                .is_some_and(|state| body.position < state.position && state.level != body.level);
+            let state = is_overtaken.then(|| self.states.last_event(&event.topic, body.key()));
+            return state.flatten().is_some_and(|state| is_other_version(&state));
+        }
+        match self.states.last_event(&event.topic, body.key()) {
+            // An edit leaves an OK state without texts where it has taken the alert away.
+            Some(state) if state.body.message.is_empty() && state.body.level == Level::Ok => true,
+            Some(state) => is_other_version(&state),
+            // Deleting a task drops its anonymous topics.
+            None => {
+                AnonymousTopic::is(&event.topic)
+                    && self.states.version(&event.topic, body.key()).is_none()
+            }
+        }
+    }
+
+    /// True if the version of the task that has raised an event runs on a member that is up.
+    fn is_running_anywhere(&self, event: &Event) -> bool {
+        let mut members = self.order.peers().chain([self.me]);
+        members.any(|member| {
+            let task = self.order.task(member, &event.body.data.task);
+            task.is_some_and(|task| task.version == event.version && !task.progress.is_stopped)
+        })
+    }
+
+    /// The topics in which the alert of an event is firing: its own one, and those of its task.
+    pub(super) fn firing_topics(&self, event: &Event) -> Vec<Str> {
+        let topics = self.states.topics();
+        let task = &event.body.data.task;
+        let of_task = topics.anonymous_of(task).filter(|_| AnonymousTopic::is(&event.topic));
+        let is_firing = |topic: &&Str| {
+            let state = self.states.version(topic, event.body.key());
+            state.is_some_and(|state| state.level != Level::Ok)
+        };
+        of_task.chain([&event.topic]).filter(is_firing).cloned().collect()
+    }
+
+    /// Sends a firing alert again, to a receiver that was last `told` another level.
+    fn resend(&mut self, holder: &Handler, state: &Event, told: Level) {
+        let HandlerName { topic, handler } = holder.name();
+        if holder.policy().is_some() {
+            let key = GroupKey::new(&topic, &handler, state.body.key());
+            let known = self.group_messages.reporter().report(key).expect("it holds the alert");
+            let next = known.followed_by(self.now.wall, known.alerts.iter().cloned());
+            self.merge_report(Report { is_uncertain: true, ..next });
+            self.effects.push_back(Effect::PushReport(key));
+        } else if holder.takes(state) {
+            let last = self.last_queued_position(state);
+            let position = last.next(last.time);
+            let event = Event { previous: told, ..placed(state, position) };
+            self.enqueue(&Arc::new(event), vec![handler], None);
+            self.advance_state(state, position);
+            self.push_state_to_all(&topic, state.body.key());
+        }
+    }
+
+    /// Ends the incident that the last event of a former queue has left open.
+    fn take_back(&mut self, name: &HandlerName, sender: &Handler, event: &Event, told: Level) {
+        let position = event.body.position;
+        let mut end = placed(event, position.next(position.time));
+        end.previous = told;
+        // The event was sent as it is, even if its handler has `notify` by now.
+        let spec = HandlerSpec { notify: None, ..HandlerSpec::clone(sender.spec()) };
+        end.forced = Some(Forced::carrying(&name.handler, &spec, Some(Farewell::Outdated)));
+        self.enqueue(&Arc::new(end), vec![name.handler.clone()], None);
+    }
+
+    /// Lets the events of stopped tasks carry their inline handlers, once they're clearly stuck. The
+    /// handlers may never return, and a restart would lose them.
+    pub(super) fn carry_retired_handlers(&mut self) {
+        if !self.handlers.has_any_retired() || self.availability.is_leaving(self.me) {
+            return;
+        }
+        let carrying = self.dedup.waiting().filter_map(|pending| {
+            let PendingEvent { event, handler: id, since, .. } = pending;
+            let is_plain = event.forced.is_none() && event.group.is_none();
+            let is_stuck = since + RETIREMENT <= self.now.elapsed && !event.body.source.is_replay();
+            let is_stuck = is_stuck && !self.is_running_anywhere(&event);
+            let name = HandlerName { topic: event.topic.clone(), handler: id.clone() };
+            let retired = self.handlers.retired(&name).filter(|_| is_plain && is_stuck)?;
+            let forced = Some(Forced::carrying(&id, retired.spec(), None));
+            Some((Event { forced, ..Event::clone(&event) }, id))
+        });
+        for (event, id) in carrying.collect::<Vec<_>>() {
+            let queue = QueueId::new(&event, &id);
+            self.dedup.replace(self.now.elapsed, queue, event.clone(), &self.order);
+            self.save_pending(Arc::new(event), id);
+        }
+    }
+}
