@@ -12,7 +12,7 @@ mod tests;
 use super::versions::{Reader, Versioned, Versions};
 use super::{InputState, SnapshotTimes};
 use crate::last_seen::Seen;
-use crate::node::alert::{Repeats, SharedRepeats};
+use crate::node::alert::{Repeats, SharedRepeats, WatchedGroups};
 use crate::node::query::{CountedGroups, NextQuery};
 use crate::node::window::Watches;
 use crate::order::Lag;
@@ -41,6 +41,7 @@ versioned! {
     Watches: "window-watches", [format_20::read_absent];
     Repeats: "repeats", [format_20::read_absent];
     SharedRepeats: "shared-repeats", [format_20::read_absent];
+    WatchedGroups: "watched-groups", [format_20::read_absent];
     CountedGroups: "counted-groups", [format_20::read_absent];
 }
 

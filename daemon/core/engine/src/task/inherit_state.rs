@@ -69,7 +69,6 @@ impl Task {
                     // For a `deadman`, rejected points are silence.
                     if (has_new_filter || is_watching) && !alert.is_deadman() {
                         node.watch_rejections(filters);
-                        self.graph.context.watches_rejections |= node.watches_rejections();
                     }
                     // A condition whose calls have changed has lost the readings of its `rate`.
                     let new = &self.plan.nodes[id];

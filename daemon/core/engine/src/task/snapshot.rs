@@ -3,6 +3,7 @@
 use model::{Str, Time};
 
 use super::{ClockStep, Task};
+use crate::node::alert::AlertNode;
 use crate::snapshot::{
     self, InputState, Resumption, Snapshot, SnapshotError, SnapshotOrigin, SnapshotTimes,
 };
@@ -76,6 +77,8 @@ impl Task {
             self.graph.context.frontier.resume(resumption.now);
         }
         self.graph.reset_timers(resumption.now);
+        let is_watching = self.graph.alerts().any(AlertNode::watches_rejections);
+        self.graph.context.watches_rejections = is_watching;
     }
 
     pub(super) fn known_sources(&self) -> KnownSources {

@@ -68,7 +68,10 @@ fn an_alert_ends_if_its_points_keep_arriving_and_a_new_filter_rejects_them_all()
             run(&mut bench, 20..30, lines);
             // Another edit doesn't make the task forget the first one.
             edit(&mut bench, &format!("{}.message('new')", script(filter)));
-            run(&mut bench, 30..300, lines);
+            // Nor does a restart.
+            run(&mut bench, 30..40, lines);
+            bench.restart(model::Duration(0));
+            run(&mut bench, 40..300, lines);
             let expect = &["mail CRITICAL", "mail OK"][..=usize::from(ends)];
             assert_eq!(raised(&bench), expect, "{filter}{window}");
 

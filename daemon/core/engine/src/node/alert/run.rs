@@ -41,6 +41,7 @@ pub(super) use self::evaluator::Evaluator;
 use self::life_cycle::Input;
 use self::mistakes::Mistakes;
 use self::rejected::Rejections;
+pub(crate) use self::rejected::WatchedGroups;
 use self::shared_ids::SharedIds;
 use super::Alert;
 use super::expiry::Expiry;
@@ -295,6 +296,7 @@ impl RunningNode for AlertNode {
             Box::new(self.evaluator.positions.clone()),
             Box::new(self.expiry.clone()),
             Box::new(self.evaluator.shared_tags.clone()),
+            Box::new(self.watched_groups()),
         ]
     }
 
@@ -303,6 +305,7 @@ impl RunningNode for AlertNode {
         self.evaluator.positions = from.read()?;
         self.expiry = from.read()?;
         self.evaluator.shared_tags = from.read()?;
+        self.watch(from.read()?);
         Ok(())
     }
 

@@ -11,6 +11,7 @@ use super::life_cycle::Ending;
 use crate::graph::Out;
 use crate::message::PointView;
 use crate::node::alert::last_data::MISSED_STEPS;
+use crate::snapshot::codec::codec;
 
 /// The points of a group must be rejected for this long, and for three of its usual steps.
 const MIN_TIME: Duration = Duration::from_secs(45);
@@ -37,23 +38,45 @@ struct Rejected {
     limit: Duration,
 }
 
+/// What a snapshot keeps of [`Rejections`]. The counting starts again after a restart.
+#[derive(Clone, Default)]
+pub(crate) struct WatchedGroups {
+    filters: Vec<usize>,
+    limits: FxHashMap<Group, Duration>,
+}
+
+codec!(
+    #[versioned]
+    WatchedGroups { filters, limits }
+);
+
 impl AlertNode {
     /// Starts to watch which points of the firing alerts these nodes reject.
     pub(crate) fn watch_rejections(&mut self, filters: Vec<usize>) {
+        let firing = self.states.iter().filter_map(|(group, tracked)| {
+            let state = tracked.slot.as_ref().filter(|state| state.values.id().is_some())?;
+            Some((group.clone(), state.last.usual_silence().max(MIN_TIME)))
+        });
+        self.watch(WatchedGroups { filters, limits: firing.collect() });
+    }
+
+    pub(super) fn watch(&mut self, WatchedGroups { filters, limits }: WatchedGroups) {
         let mut watch =
             Rejections { filters, dimensions: Vec::new(), groups: FxHashMap::default() };
-        for (group, tracked) in self.states.iter() {
-            let Some(state) = tracked.slot.as_ref().filter(|state| state.values.id().is_some())
-            else {
-                continue;
-            };
-            let limit = state.last.usual_silence().max(MIN_TIME);
-            watch.groups.insert(group.clone(), Rejected { limit, ..Rejected::default() });
+        for (group, limit) in limits {
             if !watch.dimensions.contains(group.dimensions()) {
                 watch.dimensions.push(group.dimensions().clone());
             }
+            watch.groups.insert(group, Rejected { limit, ..Rejected::default() });
         }
         self.rejections = (!watch.groups.is_empty()).then(|| Box::new(watch));
+    }
+
+    pub(super) fn watched_groups(&self) -> WatchedGroups {
+        self.rejections.as_ref().map_or_default(|watch| {
+            let limits = watch.groups.iter().map(|(group, seen)| (group.clone(), seen.limit));
+            WatchedGroups { filters: watch.filters.clone(), limits: limits.collect() }
+        })
     }
 
     pub(crate) fn watches_rejections(&self) -> bool {
