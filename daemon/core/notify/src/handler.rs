@@ -158,7 +158,7 @@ impl Handler {
         self.matching.as_ref().is_none_or(|matching| matching.may_take(event))
     }
 
-    pub(crate) fn has_match(&self) -> bool {
+    pub fn has_match(&self) -> bool {
         self.matching.is_some()
     }
 

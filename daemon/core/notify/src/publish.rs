@@ -2,13 +2,14 @@
 //! interval.
 
 use std::collections::{BTreeSet, VecDeque};
+use std::sync::Arc;
 
 use alert::{AnonymousTopic, Event, HandlerName, Level, Source, Topics};
 use model::{Duration, Str, Time};
 use serde::{Deserialize, Serialize};
 
 use crate::aggregate::Aggregate;
-use crate::{Handlers, Verdict};
+use crate::{Handler, Handlers, Verdict};
 
 /// Holds the events that `publish` and `aggregate` handlers produce. Each of them begins at the
 /// first stage again.
@@ -136,6 +137,24 @@ impl Publisher {
             let copies = topics.topics_with_copy(&event.body);
             let ends = copies.filter_map(|topic| event.published_to(topic.clone()));
             self.unpublished.extend(ends.map(|end| Event { is_unpublished: true, ..end }));
+        }
+    }
+
+    /// Call this with the firing alerts of a topic when one of its handlers is new or has changed.
+    /// If that is a `publish` handler, it copies them to the topics that lack them.
+    pub fn publish_firing(&mut self, handler: &Handler, topics: &Topics, states: &[Arc<Event>]) {
+        if handler.spec().kind != "publish" {
+            return;
+        }
+        let is_live = |state: &&Arc<Event>| !state.body.quiet && !state.body.source.is_replay();
+        for state in states.iter().filter(is_live).filter(|state| handler.takes(state)) {
+            self.visited.insert(Visit::from_event(state));
+            for target in handler.action().targets() {
+                let has_copy = topics.topics_with_copy(&state.body).any(|topic| **topic == *target);
+                let copy = state.published_to(target.into()).filter(|_| !has_copy);
+                self.events
+                    .extend(copy.filter(|copy| self.visited.insert(Visit::from_event(copy))));
+            }
         }
     }
 

@@ -86,33 +86,44 @@ impl Events {
         let own_queue = QueueId::new(event, &name.handler);
         let last = self.dedup.waiting_in(own_queue).last();
         let last = last.filter(|last| last.event.body.position == event.body.position)?;
+        // A member that was offered a forced recovery doesn't know how long it has waited.
+        let is_old = event.is_forced_recovery() && DELAY <= self.age_of(event);
         let was_delayed =
-            self.dedup.is_uncertain(own_queue) || last.since + DELAY <= self.now.elapsed;
+            is_old || self.dedup.is_uncertain(own_queue) || last.since + DELAY <= self.now.elapsed;
 
-        let (key, task) = (event.body.key(), &event.body.data.task);
-        let may_have_it = |other: &&Arc<Handler>| {
-            !other.has_groups()
-                && AnonymousTopic::task_of(&other.spec().topic).is_none_or(|owner| owner == &**task)
-        };
-        for other in self.handlers.sending_like(sender).filter(may_have_it) {
-            let HandlerName { topic, handler } = other.name();
-            let state = self.states.last_event(&topic, key);
-            let Some(state) = state.filter(|state| state.body.data.task == *task) else { continue };
-            let is_held = if other.policy().is_some() {
+        let key = event.body.key();
+        // A handler that holds an alert need not match its current level.
+        let mut idle_holder = None;
+        for other in self.handlers.sending_like(sender).filter(|other| !other.has_groups()) {
+            let name = other.name();
+            let Some(state) = self.states.last_event(&name.topic, key) else { continue };
+            if other.policy().is_some() {
                 let reporter = self.group_messages.reporter();
-                let report = reporter.report(GroupKey::new(&topic, &handler, key));
-                report.is_some_and(|report| report.level() != Level::Ok)
-            } else {
-                let queue = QueueId::new(&state, &handler);
-                let is_sent = state.body.position <= self.dedup.done(queue);
-                if queue != own_queue && !is_sent && !was_delayed {
-                    return Some(Truth::Undecided);
+                let report = reporter.report(GroupKey::new(&name.topic, &name.handler, key));
+                if report.is_some_and(|report| report.level() != Level::Ok) {
+                    return Some(Truth::Held(Arc::clone(other), state));
                 }
-                other.holds(&state)
-            };
-            if is_held {
-                return Some(Truth::Held(Arc::clone(other), state));
+                continue;
             }
+            let is_own_task = state.body.data.task == event.body.data.task;
+            if !is_own_task && !other.holds(&state) {
+                continue;
+            }
+            let queue = QueueId::new(&state, &name.handler);
+            let is_sent = state.body.position <= self.dedup.done(queue)
+                || self.delivery.is_running(&name, queue.0);
+            if queue != own_queue && !is_sent && !was_delayed {
+                return Some(Truth::Undecided);
+            }
+            if other.holds(&state) {
+                if other.takes(&state) {
+                    return Some(Truth::Held(Arc::clone(other), state));
+                }
+                idle_holder.get_or_insert(Truth::Held(Arc::clone(other), state));
+            }
+        }
+        if idle_holder.is_some() {
+            return idle_holder;
         }
 
         let firing_in = self.firing_topics(event);
@@ -124,6 +135,24 @@ impl Events {
             topics if topics.iter().any(lacks_handlers) => Truth::Undecided,
             _ => Truth::Elsewhere,
         })
+    }
+
+    fn age_of(&self, event: &Event) -> Duration {
+        self.now.wall.since(event.body.time).to_std()
+    }
+
+    /// True if an event has waited, and its alert now has a level that `sender` doesn't match.
+    /// Another handler may have sent that level to the same receiver.
+    fn has_left_match(&self, name: &HandlerName, sender: &Handler, event: &Event) -> bool {
+        if !sender.has_match() {
+            return false;
+        }
+        let mut waiting = self.dedup.waiting_in(QueueId::new(event, &name.handler));
+        let has_waited = waiting.next().is_some_and(|one| one.since + DELAY <= self.now.elapsed);
+        let state = || self.states.last_event(&event.topic, event.body.key());
+        has_waited
+            && waiting.next().is_none()
+            && state().is_some_and(|state| state.body.level != Level::Ok && !sender.takes(&state))
     }
 
     /// True if the next event of an alert would go to another queue than this one of `sender`.
@@ -142,8 +171,8 @@ impl Events {
                 return true;
             }
         }
-        // The handler has gained `notify`, and now sends messages from another queue.
-        if sender.policy().is_some() {
+        // A handler that has gained `notify` sends its messages from another queue.
+        if sender.policy().is_some() || self.has_left_match(name, sender, event) {
             return true;
         }
         let is_other_version = |state: &Event| {

@@ -75,6 +75,10 @@ impl Events {
         let new = self.put_handler(name, spec)?;
         let has_new_receiver =
             old.as_ref().is_none_or(|old| old.destination() != new.destination());
+        if follows && !new.action().targets().is_empty() {
+            let states: Vec<_> = self.firing_states(&name.topic).collect();
+            self.publisher.publish_firing(&new, &self.states.topics(), &states);
+        }
         let change = HandlerChange::new(old, Some(new), Farewell::HandlerChanged);
         if let Some(change) = change.filter(|_| follows) {
             self.follow_change(name, &change, self.alerts_of(name));

@@ -4,6 +4,7 @@
 mod default_ids;
 mod published;
 mod random;
+mod shared_receivers;
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -34,3 +34,21 @@ fn a_copy_ends_with_its_alert() {
         }
     }
 }
+
+#[test]
+fn a_handler_that_moves_behind_a_new_publish_handler_keeps_its_incident() {
+    for members in [1, 3] {
+        let mut world = firing(members, "pager a", Critical);
+        let spec = Arc::new(spec("out", "r", "pager a"));
+        world.command(0, Command::PutHandler { spec, create: true, file: None }).expect("valid");
+        define(&mut world, 0, "h", "");
+        define(&mut world, 0, "p", "publish out");
+        assert_eq!(sent(&mut world), "x CRITICAL to a", "{members} members");
+
+        // The topic has the alert already.
+        define(&mut world, 0, "p", "publish out level=CRITICAL");
+        assert_eq!(sent(&mut world), "", "{members} members");
+        raise(&mut world, "x", Level::Ok);
+        assert_eq!(sent(&mut world), "x OK to a", "{members} members");
+    }
+}

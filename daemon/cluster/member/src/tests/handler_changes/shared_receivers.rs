@@ -1,0 +1,74 @@
+//! Several queues lead to one receiver, which returns from an outage.
+
+use super::*;
+
+fn fails() -> Outcome {
+    Outcome::Failed { retryable: true, text: "HTTP 503".into() }
+}
+
+/// The last level that the receiver gets after its return.
+fn last_level(world: &mut World) -> Option<Level> {
+    world.attempts.clear();
+    world.outcome = Outcome::Delivered;
+    world.run(5 * MINUTE);
+    requests(world).pop().map(|(_, _, level)| level)
+}
+
+#[test]
+fn a_receiver_with_a_handler_for_each_level_ends_up_with_the_current_one() {
+    for kind in ["pager", "post"] {
+        for levels in
+            [&[Warning, Critical][..], &[Critical, Warning], &[Critical, Warning, Critical]]
+        {
+            for outage in [10, 25, 40] {
+                let mut world = firing(1, &format!("{kind} a level=CRITICAL"), Level::Ok);
+                define(&mut world, 0, "w", &format!("{kind} a level=WARNING"));
+                world.outcome = fails();
+                for level in levels {
+                    raise(&mut world, "x", *level);
+                }
+                world.run(outage * SECOND);
+                let expect = levels.last().copied();
+                assert_eq!(last_level(&mut world), expect, "{kind}, {levels:?}, {outage} s");
+            }
+        }
+    }
+}
+
+#[test]
+fn the_end_of_a_renamed_rule_does_not_resolve_the_alert_of_its_new_name() {
+    let start = |world: &mut World, task: &str, kind: &str| {
+        let topic = format!("main:{task}:alert2");
+        let inline = [(topic.as_str().into(), vec![spec(&topic, "h", &format!("{kind} a"))])];
+        let started = TaskStarted {
+            id: task.into(),
+            inline: inline.clone().into(),
+            version: 1,
+            progress: rpc::TaskProgress::READY,
+            default_ids: Vec::new(),
+        };
+        world.input(0, Input::TaskStarted(started));
+        let mut body = body(world, "x", Critical);
+        body.source = Source::for_node(None, task, "alert2");
+        body.data.task = task.into();
+        raise_in(world, &topic, body);
+        crate::Ending {
+            alerts: [(topic.into(), "x".into(), None)].into(),
+            inline: inline.into(),
+            reason: crate::Ending::task_change(task, "was deleted"),
+        }
+    };
+    for kind in ["pager", "post"] {
+        for outage in [10, 25, 40] {
+            let mut world = World::new(1);
+            let ending = start(&mut world, "old", kind);
+            world.outcome = fails();
+            world.input(0, Input::TaskStopped { id: "old".into(), deleted: false });
+            world.input(0, Input::EndAlerts(ending));
+            world.input(0, Input::TaskStopped { id: "old".into(), deleted: true });
+            start(&mut world, "new", kind);
+            world.run(outage * SECOND);
+            assert_eq!(last_level(&mut world), Some(Critical), "{kind}, {outage} s");
+        }
+    }
+}
