@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use alert::{Event, HandlerName, HandlerSpec, Level, Position};
+use alert::{Event, GroupKey, HandlerName, HandlerSpec, Level, Position};
 use dedup::{Message, QueueId, Resumption, Unavailable};
 use model::MemberId;
 use notify::{Attempt, End, Finished, Handler, Outcome, Persistence, Token};
@@ -174,10 +174,33 @@ impl Events {
             || (queued.group.is_none() && queued.body.level != Level::Ok);
         let context = Context::new(self.now, &self.handlers, &self.states, &self.order);
         let other = self.group_messages.kept_open_by(context, handler, &event, has_left);
+        let other = other.or_else(|| self.still_reported_by(&attempt.handler, handler, &event));
         match other.or_else(|| self.overtaken_by(&attempt.handler, handler, queued)) {
             Some(other) => Err(End::Skipped(format!("the handler {other} still has the incident"))),
             None => Ok(event),
         }
+    }
+
+    /// Another handler with `notify` that goes on reporting an alert to the same receiver, if this
+    /// `end` only says that the alert has left the `match` of `sender`.
+    fn still_reported_by(
+        &self,
+        name: &HandlerName,
+        sender: &Handler,
+        end: &Event,
+    ) -> Option<HandlerName> {
+        if sender.policy().is_none() || sender.has_groups() {
+            return None;
+        }
+        let key = end.body.key();
+        self.states.version(&name.topic, key).filter(|state| state.level != Level::Ok)?;
+        self.handlers.sending_like(sender).filter(|other| !other.has_groups()).find_map(|other| {
+            let holder = Some(other.name()).filter(|holder| holder != name)?;
+            let state = self.states.last_event(&holder.topic, key)?;
+            let group = GroupKey::new(&holder.topic, &holder.handler, key);
+            let reported = self.group_messages.reporter().report(group)?.level();
+            (reported.min(state.body.level) != Level::Ok && other.takes(&state)).then_some(holder)
+        })
     }
 
     /// Merges a position from a sync with `peer`.

@@ -43,10 +43,13 @@ impl Events {
         sender: &Handler,
         end: &Event,
     ) -> Option<HandlerName> {
-        match self.truth_after(name, sender, end)? {
-            Truth::Held(holder, _) => Some(holder.name()),
-            _ => None,
-        }
+        let Truth::Held(holder, state) = self.truth_after(name, sender, end)? else { return None };
+        // A queue that begins an incident may drop it as a whole, and so can't take over an open one.
+        let holder = holder.name();
+        let queue = QueueId::new(&state, &holder.handler);
+        let first = self.dedup.waiting_in(queue).next();
+        let begins = first.is_some_and(|first| first.event.previous == Level::Ok);
+        (!begins || self.delivery.is_running(&holder, queue.0)).then_some(holder)
     }
 
     /// Queues what a receiver needs after an event of a former queue. Call it when the delivery has

@@ -72,3 +72,20 @@ fn the_end_of_a_renamed_rule_does_not_resolve_the_alert_of_its_new_name() {
         }
     }
 }
+
+#[test]
+fn an_alert_that_leaves_one_handler_with_notify_stays_open_for_another() {
+    for (levels, expect) in [
+        (&[Critical, Warning][..], Warning),
+        (&[Critical, Warning, Level::Ok], Level::Ok),
+        (&[Warning, Critical, Info], Level::Ok),
+    ] {
+        let mut world = firing(1, "post a notify level=CRITICAL", Level::Ok);
+        define(&mut world, 0, "w", "post a notify level=WARNING");
+        for level in levels {
+            raise(&mut world, "x", *level);
+            world.run(10 * MINUTE);
+        }
+        assert_eq!(requests(&mut world).pop().map(|sent| sent.2), Some(expect), "{levels:?}");
+    }
+}
