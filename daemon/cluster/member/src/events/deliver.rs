@@ -181,8 +181,8 @@ impl Events {
         }
     }
 
-    /// Another handler with `notify` that goes on reporting an alert to the same receiver, if this
-    /// `end` only says that the alert has left the `match` of `sender`.
+    /// The handler with `notify` that goes on reporting an alert to the same receiver, if this `end`
+    /// only says that the alert has left the `match` of `sender`, or its former key.
     fn still_reported_by(
         &self,
         name: &HandlerName,
@@ -192,10 +192,14 @@ impl Events {
         if sender.policy().is_none() || sender.has_groups() {
             return None;
         }
-        let key = end.body.key();
-        self.states.version(&name.topic, key).filter(|state| state.level != Level::Ok)?;
+        let own = self.same_alert_in(&name.topic, sender, end)?;
+        let has_new_key = own.body.key() != end.body.key();
+        if own.body.level == Level::Ok || (has_new_key && own.body.source != end.body.source) {
+            return None;
+        }
+        let key = own.body.key();
         self.handlers.sending_like(sender).filter(|other| !other.has_groups()).find_map(|other| {
-            let holder = Some(other.name()).filter(|holder| holder != name)?;
+            let holder = Some(other.name()).filter(|holder| has_new_key || holder != name)?;
             let state = self.states.last_event(&holder.topic, key)?;
             let group = GroupKey::new(&holder.topic, &holder.handler, key);
             let reported = self.group_messages.reporter().report(group)?.level();
@@ -209,7 +213,8 @@ impl Events {
         self.dedup.merge(self.now.elapsed, queue, position, &self.order);
     }
 
-    /// Adds or replaces a handler. If it does not compile, the old one is still removed.
+    /// Adds or replaces a handler. If it does not compile, the old one is still removed. Call
+    /// [`Self::resume_edited`] afterwards.
     pub(super) fn put_handler(
         &mut self,
         name: &HandlerName,
@@ -218,7 +223,7 @@ impl Events {
         let handler = self.handlers.put(name, spec).map_err(|why| why.to_string())?;
         self.delivery.set_parallel(name, handler.parallel());
         self.delivery.forget_error(name);
-        self.resume(name, Resumption::Edited);
+        self.prepare_resumption(name, Resumption::Edited);
         self.states.show_topic(&name.topic);
         self.handlers_changed(&name.topic);
         Ok(handler)

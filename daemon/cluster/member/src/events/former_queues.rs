@@ -94,13 +94,13 @@ impl Events {
         let was_delayed =
             is_old || self.dedup.is_uncertain(own_queue) || last.since + DELAY <= self.now.elapsed;
 
-        let key = event.body.key();
         // A handler that holds an alert need not match its current level.
         let mut idle_holder = None;
         for other in self.handlers.sending_like(sender).filter(|other| !other.has_groups()) {
             let name = other.name();
-            let Some(state) = self.states.last_event(&name.topic, key) else { continue };
+            let Some(state) = self.same_alert_in(&name.topic, sender, event) else { continue };
             if other.policy().is_some() {
+                let key = state.body.key();
                 let reporter = self.group_messages.reporter();
                 let report = reporter.report(GroupKey::new(&name.topic, &name.handler, key));
                 if report.is_some_and(|report| report.level() != Level::Ok) {
@@ -140,6 +140,25 @@ impl Events {
         })
     }
 
+    /// The state in a topic that the receiver of `sender` takes for the same alert as this event.
+    /// Only receivers that keep incidents see keys, and a new version of a rule may use another one.
+    pub(super) fn same_alert_in(
+        &self,
+        topic: &Str,
+        sender: &Handler,
+        event: &Event,
+    ) -> Option<Arc<Event>> {
+        let state = self.states.last_event(topic, event.body.key());
+        let is_firing = state.as_ref().is_some_and(|state| state.body.level != Level::Ok);
+        if is_firing || sender.keeps_incidents() {
+            return state;
+        }
+        let mut alerts = self.states.topics().alerts_with_id(topic, &event.body.id).into_iter();
+        let own = alerts
+            .find(|alert| alert.level != Level::Ok && alert.origin.task == event.body.data.task);
+        own.and_then(|alert| self.states.last_event(topic, &alert.key_in_topic())).or(state)
+    }
+
     fn age_of(&self, event: &Event) -> Duration {
         self.now.wall.since(event.body.time).to_std()
     }
@@ -156,6 +175,16 @@ impl Events {
         has_waited
             && waiting.next().is_none()
             && state().is_some_and(|state| state.body.level != Level::Ok && !sender.takes(&state))
+    }
+
+    /// True for a recovery whose alert has begun again under another key, and so in another queue.
+    fn has_left_key(&self, sender: &Handler, event: &Event) -> bool {
+        let Event { topic, body, .. } = event;
+        body.level == Level::Ok
+            && body.has_default_id()
+            && self.same_alert_in(topic, sender, event).is_some_and(|state| {
+                state.body.key() != body.key() && state.body.source == body.source
+            })
     }
 
     /// True if the next event of an alert would go to another queue than this one of `sender`.
@@ -175,7 +204,10 @@ impl Events {
             }
         }
         // A handler that has gained `notify` sends its messages from another queue.
-        if sender.policy().is_some() || self.has_left_match(name, sender, event) {
+        if sender.policy().is_some()
+            || self.has_left_match(name, sender, event)
+            || self.has_left_key(sender, event)
+        {
             return true;
         }
         let is_other_version = |state: &Event| {

@@ -83,6 +83,7 @@ impl Events {
         if let Some(change) = change.filter(|_| follows) {
             self.follow_change(name, &change, self.alerts_of(name));
         }
+        self.resume_edited(name);
         if follows && has_new_receiver {
             let until = self.now.wall.plus(Duration(GRACE.as_nanos() as i64));
             self.group_messages.settle(self.now.wall, name, until);

@@ -23,12 +23,25 @@ impl Events {
 
     /// Call this when there is reason to think that a handler's receiver accepts requests.
     pub(super) fn resume(&mut self, handler: &HandlerName, why: Resumption) {
-        let now = self.now.elapsed;
-        if self.dedup.note_recovery(now, handler, why) {
+        if self.prepare_resumption(handler, why) {
+            self.dedup.resume(self.now.elapsed, handler, why, &self.order);
+        }
+    }
+
+    /// Reduces the parked queues of a handler to what is worth sending. Returns false if it's too
+    /// early to try them again.
+    pub(super) fn prepare_resumption(&mut self, handler: &HandlerName, why: Resumption) -> bool {
+        let is_due = self.dedup.note_recovery(self.now.elapsed, handler, why);
+        if is_due {
             self.expire_parked(handler);
             self.summarise_backlog(handler);
-            self.dedup.resume(now, handler, why, &self.order);
         }
+        is_due
+    }
+
+    /// Call this once the farewells of an edit are queued, so that no parked event overtakes them.
+    pub(super) fn resume_edited(&mut self, handler: &HandlerName) {
+        self.dedup.resume(self.now.elapsed, handler, Resumption::Edited, &self.order);
     }
 
     /// Applies the delivery timeout to the parked queues of a handler.

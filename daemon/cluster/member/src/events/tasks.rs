@@ -17,6 +17,7 @@ impl Events {
     pub(crate) fn start_task(&mut self, task: TaskStarted) {
         let TaskStarted { id, inline, version, progress, default_ids } = task;
         let topics = inline.keys().cloned().collect();
+        let mut loaded = Vec::new();
         for (topic, specs) in inline {
             self.states.show_topic(&topic);
             for spec in specs {
@@ -29,7 +30,8 @@ impl Events {
                         &[("handler", &name), ("reason", &why)],
                     ));
                 } else {
-                    self.handlers.mark_inline(name);
+                    self.handlers.mark_inline(name.clone());
+                    loaded.push(name);
                 }
             }
         }
@@ -38,6 +40,9 @@ impl Events {
         self.tasks.start(id.clone(), topics);
         self.rivals.set_task(&id, default_ids);
         self.follow_script_edit(&id);
+        for name in &loaded {
+            self.resume_edited(name);
+        }
         self.drop_retired();
         self.tasks_changed([id]);
     }

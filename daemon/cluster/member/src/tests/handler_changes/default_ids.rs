@@ -106,3 +106,23 @@ fn an_incident_that_two_rules_opened_under_one_key_stays_open_until_both_recover
         assert_eq!(sent(&mut world), format!("{id} OK to a"), "{id}, {other}");
     }
 }
+
+#[test]
+fn a_late_recovery_under_a_former_key_does_not_end_the_alert_at_a_webhook() {
+    for handler in ["post a", "post a notify"] {
+        for outage in [1, 4, 7, 10] {
+            let mut world = firing(1, handler, Level::Ok);
+            start(&mut world, "space");
+            point(&mut world, &[("space", Critical)]);
+            world.outcome = Outcome::Failed { retryable: true, text: "HTTP 503".into() };
+            point(&mut world, &[("space", Level::Ok)]);
+            start(&mut world, "inodes");
+            world.run(outage * MINUTE);
+            raise_on(&mut world, 0, "space", Warning);
+            world.outcome = Outcome::Delivered;
+            world.run(10 * MINUTE);
+            let last = requests(&mut world).pop().map(|(_, _, level)| level);
+            assert_eq!(last, Some(Warning), "{handler}, {outage} min");
+        }
+    }
+}

@@ -89,3 +89,14 @@ fn an_alert_that_leaves_one_handler_with_notify_stays_open_for_another() {
         assert_eq!(requests(&mut world).pop().map(|sent| sent.2), Some(expect), "{levels:?}");
     }
 }
+
+#[test]
+fn the_old_receiver_of_a_move_is_told_although_its_queue_is_parked() {
+    let mut world = firing(1, "pager a", Critical);
+    world.outcome = Outcome::Unavailable { text: "404".into() };
+    raise(&mut world, "x", Level::Ok);
+    sent(&mut world);
+    world.outcome = Outcome::Delivered;
+    define(&mut world, 0, "h", "pager b");
+    assert_eq!(sent(&mut world), "x OK to a, x OK to b");
+}
