@@ -109,12 +109,13 @@ impl Measurements {
 impl Rule {
     fn plan(&self) -> Plan {
         let mut script = "stream|from('load').groupBy('host', 'rack')".to_owned();
-        script += &match self.filter {
+        let filter = match self.filter {
             Filter::None => String::new(),
             Filter::Harmless => r#"|where(lambda: "rack" != 'none')"#.to_owned(),
             Filter::Tag => format!(r#"|where(lambda: "host" != 'h{TAGGED_HOST}')"#),
             Filter::Field => r#"|where(lambda: "watts" > 60)"#.to_owned(),
         };
+        script += &filter;
         let _ = match self.task {
             "idle" if self.is_strict => write!(script, r#"|alert().crit(lambda: "requests" < 10)"#),
             "idle" => write!(script, r#"|alert().warn(lambda: "requests" < 10)"#),

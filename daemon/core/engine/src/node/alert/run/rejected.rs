@@ -42,7 +42,7 @@ struct Rejected {
 #[derive(Clone, Default)]
 pub(crate) struct WatchedGroups {
     filters: Vec<usize>,
-    limits: FxHashMap<Group, Duration>,
+    limits: Vec<(Group, Duration)>,
 }
 
 codec!(
@@ -74,7 +74,9 @@ impl AlertNode {
 
     pub(super) fn watched_groups(&self) -> WatchedGroups {
         self.rejections.as_ref().map_or_default(|watch| {
-            let limits = watch.groups.iter().map(|(group, seen)| (group.clone(), seen.limit));
+            let groups = self.states.iter().map(|(group, _)| group);
+            let limits =
+                groups.filter_map(|group| Some((group.clone(), watch.groups.get(group)?.limit)));
             WatchedGroups { filters: watch.filters.clone(), limits: limits.collect() }
         })
     }
