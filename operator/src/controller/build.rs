@@ -32,9 +32,10 @@ use crate::optional_kinds::{Certificate, PodMonitor};
 pub use admin_key::admin_key;
 pub(super) use cluster_keys::KEYS;
 pub use cluster_keys::cluster_keys;
+pub(super) use config::keep_versions;
 pub(super) use environment::CREDENTIALS;
 pub(crate) use mounts::{authority, secret_keys};
-pub(super) use pod::{CONTAINER, problem as pod_problem, unsafe_field};
+pub(super) use pod::{CONFIG_VERSION, CONTAINER, problem as pod_problem, unsafe_field};
 
 /// The objects of a cluster. `None` means that the object must not exist.
 #[derive(Clone, Debug, PartialEq)]
@@ -62,9 +63,7 @@ pub fn children(
     size: i32,
     operator_namespace: &str,
 ) -> Children {
-    let config = config::config_map(desired, admin_key);
-    // Running members reload the other files, so those must not roll the pods.
-    let content = hash(&config.data.as_ref().and_then(|files| files.get(config::FILE)));
+    let (config, version) = config::config_map(desired, admin_key);
     Children {
         account: stateful_set::service_account(desired),
         config,
@@ -74,7 +73,7 @@ pub fn children(
         network_policy: network_policy::network_policy(desired, operator_namespace),
         certificate: certificate::certificate(desired),
         pod_monitor: pod_monitor::pod_monitor(desired),
-        set: stateful_set::stateful_set(desired, size, &format!("{content:016x}")),
+        set: stateful_set::stateful_set(desired, size, &version),
     }
 }
 

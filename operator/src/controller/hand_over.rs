@@ -102,8 +102,15 @@ impl Snapshot {
     }
 
     pub(super) fn how_to_give_up(&self, ordinal: i32) -> String {
+        let mut staying = self.members.range(..self.replicas);
+        let warning = if staying.any(|(_, member)| member.is_initialized) {
+            ""
+        } else {
+            ", and may have the last copy of your rules and silences: no member that stays has \
+             joined the cluster"
+        };
         format!(
-            "Its volume is kept until then. To continue without its data, run `kubectl -n {} \
+            "Its volume is kept until then{warning}. To continue without its data, run `kubectl -n {} \
              annotate pvc {} {}=true`",
             self.names.namespace,
             self.names.claim(ordinal),

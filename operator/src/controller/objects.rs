@@ -59,7 +59,11 @@ impl Reconciler<'_> {
         };
         let update = snapshot.plan_update(&hold);
         update.mark(&mut children.set);
-        self.apply(&children.config).await?;
+        let live_config = self.read::<ConfigMap>(&self.names.config()).await?;
+        if let Some(live) = &live_config {
+            build::keep_versions(&mut children.config, live, |version| snapshot.may_mount(version));
+        }
+        self.sync(Some(&children.config), live_config).await?;
         self.mark_claims(snapshot).await?;
         self.apply_set(&children.set, snapshot).await?;
         Ok((children, hold, update))

@@ -4,7 +4,7 @@ use k8s_openapi::api::core::v1::{ContainerStatus, Pod, PodCondition};
 use k8s_openapi::jiff::{SignedDuration, Timestamp};
 use kube::ResourceExt as _;
 
-use super::build::CONTAINER;
+use super::build::{CONFIG_VERSION, CONTAINER};
 use super::canary::SettingsVersion;
 use crate::context::shorten;
 use crate::name;
@@ -31,6 +31,8 @@ pub(super) struct PodState {
     pub(super) node: String,
     /// The revision of the StatefulSet that it was created from.
     pub(super) revision: Option<String>,
+    /// The version of the kapacitor.conf that it mounts.
+    pub(super) config_version: Option<String>,
     /// The InfluxDB settings of its template.
     pub(super) settings: Option<SettingsVersion>,
     pub(super) is_running: bool,
@@ -43,6 +45,8 @@ pub(super) struct PodState {
     pub(super) replace: bool,
     /// True if the pod has the annotation `kapacitor.dev/update-now`.
     pub(super) update_now: bool,
+    /// The scheduler's reason, while it finds no node for the pod.
+    pub(super) unscheduled: Option<String>,
     /// The reason why the pod will not become ready without help.
     pub(super) stuck: Option<String>,
 }
@@ -83,6 +87,7 @@ impl PodState {
             image: spec.and_then(|container| container.image.clone()),
             node: pod.spec.as_ref().and_then(|spec| spec.node_name.clone()).unwrap_or_default(),
             revision: pod.labels().get("controller-revision-hash").cloned(),
+            config_version: pod.annotations().get(CONFIG_VERSION).cloned(),
             settings: SettingsVersion::from_metadata(&pod.metadata),
             is_running: container
                 .and_then(|container| container.state.as_ref()?.running.as_ref())
@@ -92,6 +97,10 @@ impl PodState {
             termination: Termination::from_pod(pod, now),
             replace: name::is_set(pod, name::REPLACE),
             update_now: name::is_set(pod, name::UPDATE_NOW),
+            unscheduled: condition(pod, "PodScheduled")
+                .filter(|scheduled| scheduled.status == "False")
+                .and_then(|scheduled| scheduled.message.as_ref())
+                .map(|why| format!("the pod isn't scheduled: {why}")),
             stuck: if is_ready || is_terminating { None } else { why_stuck(pod, now) },
         }
     }
@@ -214,6 +223,8 @@ mod tests {
                 serde_json::from_value(json!({"metadata": {}, "status": status})).expect("a pod");
             let state = PodState::from_pod(&pod, "2026-01-01T00:10:00Z".parse().expect("a time"));
             assert_eq!(state.stuck.as_deref(), expect, "{status}");
+            let is_unscheduled = status["conditions"][0]["type"] == "PodScheduled";
+            assert_eq!(state.unscheduled.is_some(), is_unscheduled, "{status}");
         }
     }
 }

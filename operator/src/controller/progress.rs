@@ -113,20 +113,24 @@ impl Snapshot {
 
     /// The outcome when nothing is left to do.
     pub(super) fn settled(&self) -> Outcome {
+        let in_sync = match self.replicas {
+            1 => "1 member is in sync".to_owned(),
+            replicas => format!("{replicas} members are in sync"),
+        };
         match (self.replicas, self.partition) {
             (0, _) => {
                 Reason::Stopped.because("no pods are running; volumes and membership are kept")
             }
-            (replicas, 0) => Reason::InSync.because(format!("{replicas} members are in sync")),
+            (_, 0) => Reason::InSync.because(in_sync),
             (replicas, partition) => Reason::InSync.because(format!(
-                "{replicas} members are in sync; spec.updateStrategy excludes {} from updates",
+                "{in_sync}; spec.updateStrategy excludes {} of them from updates",
                 partition.min(replicas)
             )),
         }
     }
 
     /// The pods that have yet to be updated. A user's request counts even if there is no change, so
-    /// that it doesn't linger until the next one.
+    /// that it doesn't linger until the next one. Such a pod waits for its turn.
     pub(super) fn outdated_pods(&self) -> impl Iterator<Item = (&i32, &PodState)> {
         let updated = self.pods.range(self.partition..);
         updated.filter(|(_, pod)| pod.update_now || !self.has_current_template(pod))
@@ -152,6 +156,7 @@ impl Snapshot {
         match (self.pods.get(&ordinal), self.errors.get(&ordinal)) {
             (None, _) => "the pod does not exist",
             (Some(pod), _) if pod.is_terminating() => "the pod is stopping",
+            (Some(PodState { unscheduled: Some(why), .. }), _) => why,
             (Some(pod), _) if !pod.is_running => "the pod is starting",
             (_, Some(error)) => error,
             (Some(pod), _) if !pod.is_ready => "the pod is not ready",

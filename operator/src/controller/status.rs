@@ -215,8 +215,8 @@ pub(super) fn events(
         && old_id != new_id
     {
         let note = format!(
-            "the cluster ID changed from {old_id} to {new_id}, probably because all volumes were \
-             lost. Restore a backup to recover silences and rules that were defined through the \
+            "the cluster ID changed from {old_id} to {new_id}, probably because the volumes of \
+             all members were lost. Restore a backup to recover silences and rules that were defined through the \
              API"
         );
         events.push((EventType::Warning, "ClusterIDChanged".to_owned(), note));

@@ -177,6 +177,12 @@ fn a_member_that_cannot_hand_over_stalls_scaling_and_keeps_its_claim() {
 }
 
 #[test]
+fn the_advice_to_give_up_a_volume_warns_if_it_may_be_the_last_copy() {
+    assert!(!cluster(3, 1).silent(&[1, 2]).how_to_give_up(2).contains("last copy"));
+    assert!(cluster(3, 1).silent(&[0, 1, 2]).how_to_give_up(2).contains("last copy"));
+}
+
+#[test]
 fn members_are_replaced_one_at_a_time() {
     let two = || {
         cluster(3, 3).with_pod(1, |pod| pod.replace = true).with_pod(2, |pod| pod.replace = true)

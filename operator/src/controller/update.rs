@@ -15,6 +15,7 @@ use k8s_openapi::jiff::SignedDuration;
 
 use super::Reconciler;
 use super::canary::{Hold, SettingsVersion};
+use super::pod::PodState;
 use super::snapshot::Snapshot;
 use crate::crd::MAX_REPLICAS;
 use crate::name;
@@ -83,14 +84,15 @@ impl Snapshot {
             .map(|(ordinal, pod)| (*ordinal, pod, self.health(*ordinal, hold)))
             .collect();
         // A former canary has the latest settings, and is the first to try their correction.
+        let is_urgent = |pod: &PodState| pod.update_now && !self.has_current_template(pod);
         outdated.sort_by_key(|(ordinal, pod, health)| {
-            (!pod.update_now, *health, Reverse((pod.settings, *ordinal)))
+            (!is_urgent(pod), *health, Reverse((pod.settings, *ordinal)))
         });
 
         let mut update = Update::default();
         let mut has_canary = hold.untested.is_some_and(|version| self.has_canary(version));
         for (next, pod, health) in outdated {
-            if pod.update_now || health == Health::Down {
+            if is_urgent(pod) || health == Health::Down {
                 update.restarts.push(next);
             } else if has_canary && pod.settings != hold.untested {
                 // The hold protects this pod.
@@ -145,6 +147,13 @@ impl Snapshot {
             || self.pods.values().any(|pod| pod.settings == Some(version) && pod.stuck.is_none())
     }
 
+    /// False if no pod has this version of kapacitor.conf, or can get it when it's recreated.
+    pub(super) fn may_mount(&self, version: &str) -> bool {
+        self.pods.is_empty()
+            || self.is_recreating(0..self.size())
+            || self.pods.values().any(|pod| pod.config_version.as_deref() == Some(version))
+    }
+
     /// True if Kubernetes is about to create one of these pods.
     fn is_recreating(&self, mut ordinals: Range<i32>) -> bool {
         ordinals.any(|ordinal| {
@@ -167,11 +176,13 @@ impl Snapshot {
     /// Adds the wait of a working pod to a blocker, with the command that ends it.
     pub(super) fn explain_delay(&self, blocker: Blocker, update: &Update) -> Blocker {
         let Some(Delay { next, awaited }) = update.delay else { return blocker };
+        let is_last = self.pods.iter().all(|(ordinal, pod)| *ordinal == next || !pod.is_ready);
+        let risk = if is_last { ", which stops the last working member," } else { "" };
         let [next, awaited] = [next, awaited].map(|ordinal| self.names.pod(ordinal));
         blocker.followed_by(&format!(
-            "{next} is updated once {awaited} has been ready for {}s. If the update isn't what \
-             keeps {awaited} down, you can skip the wait with `kubectl -n {} \
-             annotate pod {next} {}=true`",
+            "{next} is updated once {awaited} has been ready for {}s. If the update keeps \
+             {awaited} down, fix or revert it. Otherwise, you can skip the wait{risk} with \
+             `kubectl -n {} annotate pod {next} {}=true`",
             SETTLE_TIME.as_secs(),
             self.names.namespace,
             name::UPDATE_NOW,

@@ -77,6 +77,32 @@ fn a_pod_below_the_partition_returns_with_the_last_complete_update() {
 }
 
 #[test]
+fn a_pod_below_the_partition_returns_with_its_configuration() {
+    let namespace = Namespace::new("partition-config");
+    let cluster = Cluster::apply(&namespace, "{replicas: 2, storage: {size: 64Mi}}");
+    cluster.await_sync(2);
+
+    let broken = "[smtp]\nport = \"abc\"\n";
+    cluster.patch(&json!({"extraConfig": broken, "updateStrategy": {"partition": 1}}));
+    cluster.await_message("Ready", "False", "exited with code");
+    let before = uids(&cluster);
+    namespace.kubectl(&["delete", "pod", "demo-0"]);
+    until("the first pod is back", || {
+        let is_new = uids(&cluster).get("demo-0").is_some_and(|uid| *uid != before["demo-0"]);
+        let pod = is_new.then(|| namespace.get("pod", "demo-0")).unwrap_or_default();
+        let container = &pod["status"]["containerStatuses"][0];
+        if container["ready"] == true { Ok(()) } else { Err(container.to_string()) }
+    });
+
+    cluster.patch(&json!({"extraConfig": null, "updateStrategy": null}));
+    cluster.await_sync(2);
+    until("the broken configuration is gone", || {
+        let files = namespace.get("configmap", "demo-config")["data"].to_string();
+        if files.contains("port = \\\"abc") { Err(files) } else { Ok(()) }
+    });
+}
+
+#[test]
 fn required_anti_affinity_without_a_free_node_stops_one_member_until_it_is_reverted() {
     let namespace = Namespace::new("anti-affinity");
     let cluster = Cluster::apply(&namespace, "{replicas: 2, storage: {size: 64Mi}}");

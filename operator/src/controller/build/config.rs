@@ -1,6 +1,9 @@
 //! The ConfigMap with kapacitor.conf. It is the same for all members; differences are in
 //! environment variables. The operator's public key is a separate file, which members reload
 //! without a restart.
+//!
+//! Each version of kapacitor.conf has a key of its own, which the pod template names. So a pod that
+//! restarts before its update doesn't get a configuration that no member has started with yet.
 
 use k8s_openapi::api::core::v1::ConfigMap;
 use serde_json::json;
@@ -16,18 +19,41 @@ use crate::name::{GOSSIP_PORT, HTTP_PORT, RPC_PORT};
 /// Name of the file.
 pub(super) const FILE: &str = "kapacitor.conf";
 /// The file with the public half of the operator's key.
-const ADMIN_KEYS: &str = "admin-keys";
+pub(super) const ADMIN_KEYS: &str = "admin-keys";
 /// Number of seeds. It does not depend on `replicas`, since a changed configuration restarts all
 /// pods.
 const SEEDS: i32 = 3;
 
-pub(super) fn config_map(desired: &Desired, admin_key: &str) -> ConfigMap {
-    super::typed(json!({
+/// Returns the ConfigMap, and the version of its kapacitor.conf.
+pub(super) fn config_map(desired: &Desired, admin_key: &str) -> (ConfigMap, String) {
+    let text = render(desired);
+    let version = format!("{:016x}", super::hash(&text));
+    let map = super::typed(json!({
         "apiVersion": "v1",
         "kind": "ConfigMap",
         "metadata": super::metadata(desired, &desired.names.config()),
-        "data": {FILE: render(desired), ADMIN_KEYS: format!("{admin_key}\n")},
-    }))
+        "data": {FILE: text, key_of(&version): text, ADMIN_KEYS: format!("{admin_key}\n")},
+    }));
+    (map, version)
+}
+
+/// The key that has this version of kapacitor.conf.
+pub(super) fn key_of(version: &str) -> String {
+    format!("{FILE}.{version}")
+}
+
+/// Copies the earlier versions that are still needed from the `live` ConfigMap.
+pub(in super::super) fn keep_versions(
+    new: &mut ConfigMap,
+    live: &ConfigMap,
+    is_needed: impl Fn(&str) -> bool,
+) {
+    let prefix = key_of("");
+    for (key, text) in live.data.iter().flatten() {
+        if key.strip_prefix(&prefix).is_some_and(&is_needed) {
+            new.data.get_or_insert_default().entry(key.clone()).or_insert_with(|| text.clone());
+        }
+    }
 }
 
 fn render(desired: &Desired) -> String {

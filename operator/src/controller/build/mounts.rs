@@ -7,6 +7,7 @@ use k8s_openapi::api::core::v1::{Pod, SecretProjection};
 use serde_json::{Value, json};
 
 use super::super::desired::Desired;
+use super::config::{ADMIN_KEYS, FILE, key_of};
 use crate::crd::LoadKind;
 
 /// The data directory.
@@ -53,9 +54,13 @@ pub(super) fn influxdb_file(index: usize, key: &str) -> String {
 }
 
 /// Volumes of the pod, beside the claim.
-pub(super) fn volumes(desired: &Desired) -> Vec<Value> {
+pub(super) fn volumes(desired: &Desired, config_version: &str) -> Vec<Value> {
+    let files = json!([
+        {"key": key_of(config_version), "path": FILE},
+        {"key": ADMIN_KEYS, "path": ADMIN_KEYS},
+    ]);
     let mut all = vec![
-        json!({"name": "config", "configMap": {"name": desired.names.config()}}),
+        json!({"name": "config", "configMap": {"name": desired.names.config(), "items": files}}),
         json!({"name": TMP, "emptyDir": {}}),
     ];
     let secrets: Vec<Value> = secrets(desired)

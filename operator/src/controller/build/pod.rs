@@ -12,6 +12,8 @@ use crate::quantity;
 
 /// Name of the member's container.
 pub(in super::super) const CONTAINER: &str = "kapacitord";
+/// The annotation with the version of a pod's kapacitor.conf.
+pub(in super::super) const CONFIG_VERSION: &str = "kapacitor.dev/config";
 /// User and group of the image.
 const USER: i64 = 65532;
 /// Time from SIGTERM to SIGKILL. The daemon drains within its `[http] shutdown-timeout`.
@@ -26,12 +28,12 @@ pub(super) fn template(desired: &Desired, content: &str) -> Value {
         "metadata": {
             "labels": desired.names.labels(),
             "annotations": {
-                "kapacitor.dev/config": content,
+                CONFIG_VERSION: content,
                 // Cluster Autoscaler would otherwise never remove a node with a member.
                 "cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes": mounts::TMP,
             },
         },
-        "spec": pod(desired),
+        "spec": pod(desired, content),
     });
     overlay::lay(&mut template, &desired.spec.pod_template);
     if desired.spec.anti_affinity == AntiAffinity::Required {
@@ -85,7 +87,7 @@ pub(in super::super) fn unsafe_field(desired: &Desired) -> Option<String> {
     is_laid_over.then(|| pod_security::breach(&template(desired, ""), desired)).flatten()
 }
 
-fn pod(desired: &Desired) -> Value {
+fn pod(desired: &Desired, config_version: &str) -> Value {
     let selector = desired.names.selector();
     let mut pod = json!({
         "serviceAccountName": desired.names.headless(),
@@ -105,7 +107,7 @@ fn pod(desired: &Desired) -> Value {
             "labelSelector": {"matchLabels": selector},
         }))),
         "containers": [container(desired)],
-        "volumes": mounts::volumes(desired),
+        "volumes": mounts::volumes(desired, config_version),
     });
     // OpenShift assigns these from a range for each namespace, and refuses others.
     if !desired.is_on_openshift {

@@ -31,12 +31,17 @@ fn a_working_pod_restarts_only_while_the_others_can_cover_for_it() {
     let mut node_failed = outdated().silent(&[0]).with_pod(0, updated);
     node_failed.members.get_mut(&1).expect("a member").unreachable.insert(0);
     let sidecars = || (0..3).fold(outdated(), |all, ordinal| all.with_pod(ordinal, not_ready));
+    let annotated = |all: Snapshot, ordinal| {
+        all.with_pod(ordinal, updated).with_pod(ordinal, |pod| pod.update_now = true)
+    };
+    let all_annotated = (0..3).fold(outdated(), annotated);
     let cases: [(_, _, &[i32]); _] = [
         ("all are ready", outdated(), &[2]),
         ("the previous one has settled", outdated().with_pod(2, updated), &[1]),
         ("it has only just started", outdated().with_pod(2, updated).with_pod(2, just_ready), &[]),
         ("another is down", first_is_down(), &[]),
         ("a user insists", first_is_down().with_pod(1, |pod| pod.update_now = true), &[1]),
+        ("a user annotates all pods, which are up to date", all_annotated, &[2]),
         ("a node failed, and Kubernetes doesn't know yet", node_failed, &[]),
         ("the operator can reach no member", outdated().silent(&[0, 1, 2]), &[2]),
         ("no member runs", sidecars().silent(&[0, 1, 2]), &[2, 1, 0]),
@@ -87,7 +92,21 @@ fn the_status_names_the_member_that_is_down_and_the_annotation() {
     assert_eq!(
         blocker.to_string(),
         "2 pods left to update; waiting for demo-0: the pod is not ready; demo-2 is updated once \
-         demo-0 has been ready for 10s. If the update isn't what keeps demo-0 down, you can skip \
-         the wait with `kubectl -n ns annotate pod demo-2 kapacitor.dev/update-now=true`"
+         demo-0 has been ready for 10s. If the update keeps demo-0 down, fix or revert it. \
+         Otherwise, you can skip the wait with `kubectl -n ns annotate pod demo-2 \
+         kapacitor.dev/update-now=true`"
     );
+
+    let snapshot = snapshot.silent(&[1]).with_pod(1, not_ready).with_pod(1, updated);
+    let blocker = snapshot.check_progress().expect_err("two members are down");
+    let blocker = snapshot.explain_delay(blocker, &snapshot.plan_update(&Hold::default()));
+    assert!(blocker.to_string().contains("stops the last working member"), "{blocker}");
+}
+
+#[test]
+fn a_configuration_is_kept_while_a_pod_has_it_or_may_return_with_it() {
+    let old = || outdated().with_pod(0, |pod| pod.config_version = Some("old".to_owned()));
+    assert!(old().may_mount("old"));
+    assert!(!old().may_mount("older"));
+    assert!(old().with_pod(1, stopping_for(1)).may_mount("older"));
 }

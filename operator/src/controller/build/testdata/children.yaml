@@ -66,6 +66,52 @@ data:
 
     [rpc]
     bind-address = ":9091"
+  kapacitor.conf.10496009846f7f87: |
+    # Written by kapacitor-operator; spec.extraConfig of the resource adds to it.
+    data_dir = "/var/lib/kapacitor"
+
+    [alert]
+    delay-per-member = "5s"
+    full-sync-interval = "5m0s"
+    redundancy = 2
+
+    [cluster]
+    admin-keys-file = "/etc/kapacitor/admin-keys"
+    bind-address = ":9090"
+    keys-file = "/etc/kapacitor-secrets/keys"
+    seeds = ["demo-0.demo-members.ns.svc.cluster.local:9091", "demo-1.demo-members.ns.svc.cluster.local:9091", "demo-2.demo-members.ns.svc.cluster.local:9091"]
+    share-definitions = true
+
+    [http]
+    bind-address = ":9092"
+    shutdown-timeout = "20s"
+
+    [[influxdb]]
+    default = true
+    enabled = true
+    insecure-skip-verify = false
+    name = "main"
+    subscription-mode = "server"
+    subscription-protocol = "http"
+    subscriptions-sync-interval = "1m"
+    urls = ["http://influxdb.ns:8086"]
+
+    [[influxdb]]
+    default = false
+    enabled = true
+    insecure-skip-verify = false
+    name = "b"
+    subscription-mode = "server"
+    subscription-protocol = "http"
+    subscriptions-sync-interval = "1m"
+    urls = ["https://b:8086", "https://c:8086"]
+
+    [logging]
+    file = "STDERR"
+    level = "DEBUG"
+
+    [rpc]
+    bind-address = ":9091"
 metadata:
   labels:
     app.kubernetes.io/instance: demo
@@ -372,6 +418,11 @@ spec:
         whenUnsatisfiable: ScheduleAnyway
       volumes:
       - configMap:
+          items:
+          - key: kapacitor.conf.10496009846f7f87
+            path: kapacitor.conf
+          - key: admin-keys
+            path: admin-keys
           name: demo-config
         name: config
       - emptyDir: {}

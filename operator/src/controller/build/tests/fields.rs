@@ -55,7 +55,7 @@ fn lines(spec: &str) -> BTreeSet<String> {
     put("Certificate", serde_json::to_value(&all.certificate).expect("JSON"));
     put("PodMonitor", serde_json::to_value(&all.pod_monitor).expect("JSON"));
     put("NetworkPolicy", serde_json::to_value(&all.network_policy).expect("JSON"));
-    lines.retain(|line| !line.contains("kapacitor.dev/"));
+    lines.retain(|line| !line.contains("kapacitor.dev/") && !line.contains("\"kapacitor.conf."));
     lines
 }
 
