@@ -14,7 +14,12 @@ impl Snapshot {
         if let Some((ordinal, lost)) = self.pods.iter().find(|(_, pod)| pod.is_lost()) {
             return Err(Failure::PodStuck.because(self.describe_lost(*ordinal, lost)));
         }
-        let mut staying = self.pods.range(..self.replicas).rev();
+        // A pod that is about to get another template is no failure: `helm rollback --wait` would
+        // give up on it.
+        let is_final = |(ordinal, pod): &(&i32, &PodState)| {
+            **ordinal < self.partition || (self.is_observed() && self.has_current_template(pod))
+        };
+        let mut staying = self.pods.range(..self.replicas).rev().filter(is_final);
         if let Some((ordinal, why)) =
             staying.find_map(|(ordinal, pod)| Some((ordinal, pod.stuck.as_ref()?)))
         {

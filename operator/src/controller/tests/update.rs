@@ -104,6 +104,20 @@ fn the_status_names_the_member_that_is_down_and_the_annotation() {
 }
 
 #[test]
+fn a_stuck_pod_is_a_failure_only_if_no_update_is_about_to_replace_it() {
+    let stuck = |pod: &mut PodState| pod.stuck = Some("no image".to_owned());
+    let old = || outdated().silent(&[0]).with_pod(0, not_ready).with_pod(0, stuck);
+    for (case, snapshot, is_failure) in [
+        ("its template is the latest", old().with_pod(0, updated), true),
+        ("the change was reverted", old(), false),
+        ("the partition excludes it", Snapshot { partition: 1, ..old() }, true),
+    ] {
+        let blocker = snapshot.check_progress().expect_err("a member is down");
+        assert_eq!(matches!(blocker, crate::reason::Blocker::Failed(..)), is_failure, "{case}");
+    }
+}
+
+#[test]
 fn a_configuration_is_kept_while_a_pod_has_it_or_may_return_with_it() {
     let old = || outdated().with_pod(0, |pod| pod.config_version = Some("old".to_owned()));
     assert!(old().may_mount("old"));
