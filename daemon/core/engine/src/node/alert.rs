@@ -152,7 +152,7 @@ pub struct AlertOutline {
 #[derive(Clone, Default)]
 pub(crate) struct Alert {
     /// Conditions and reset conditions for INFO, WARNING and CRITICAL.
-    conditions: [Option<Lambda>; 3],
+    pub(crate) conditions: [Option<Lambda>; 3],
     resets: [Option<Lambda>; 3],
     /// `.for()`
     delay: Option<Duration>,
@@ -330,6 +330,15 @@ impl Alert {
 
     pub(crate) fn is_deadman(&self) -> bool {
         self.deadman.is_some()
+    }
+
+    /// The tags in its ID, if groups that agree on them share one level.
+    pub(crate) fn shared_id_tags(&self) -> Option<Box<[String]>> {
+        if !self.state_changes_only || self.is_deadman() {
+            return None;
+        }
+        let templates = templates::Templates::parse(self, &jiff::tz::TimeZone::UTC).ok()?;
+        (!templates.id_has_group).then_some(templates.id_tags)
     }
 
     fn deadman_interval(&self) -> Option<Duration> {

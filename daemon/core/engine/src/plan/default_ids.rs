@@ -52,18 +52,22 @@ impl Plan {
     }
 
     fn group_tags_at(&self, node: &PlannedNode) -> Option<Vec<Str>> {
-        let grouping = self.ancestors(node).find_map(|node| {
+        match self.grouping_at(node)? {
+            Grouping::Tags(names) => Some(names),
+            Grouping::Star(_) => None,
+        }
+    }
+
+    /// How the data that reaches a node is grouped.
+    pub(super) fn grouping_at(&self, node: &PlannedNode) -> Option<Grouping> {
+        self.ancestors(node).find_map(|node| {
             if let Some(query) = node.get::<QueryDefinition>() {
                 let names = query.tag_names().map(|names| Grouping::tags(names.collect()));
                 return names.or(Some(Grouping::Star(Vec::new())));
             }
             let from_grouping = node.get().and_then(FromDefinition::own_grouping);
             from_grouping.or_else(|| node.definition.grouping())
-        });
-        match grouping? {
-            Grouping::Tags(names) => Some(names),
-            Grouping::Star(_) => None,
-        }
+        })
     }
 }
 

@@ -133,8 +133,26 @@ impl Plan {
 
     /// Returns a test for the alerts of the `old` plan, by their node and tags. It is true for
     /// those that this plan cannot reach: their node is gone, their measurement is no longer read,
-    /// or a changed filter excludes their points.
+    /// or a changed filter excludes their points. An ID that groups share goes on if the filter
+    /// excludes only some of them.
     pub fn out_of_reach(&self, old: &Self) -> impl Fn(&str, &Tags) -> bool + Send + Sync + use<> {
+        let excludes_group = self.excluded_groups(old);
+        let sharing = |node: &PlannedNode| {
+            let id_tags = node.get::<Alert>()?.shared_id_tags()?;
+            Some((node.name.clone(), (id_tags, old.grouping_at(node)?)))
+        };
+        let sharing: BTreeMap<_, _> = old.nodes.iter().filter_map(sharing).collect();
+        move |node, tags| {
+            let id_tags = sharing.get(node).and_then(|(names, by)| shared_id_tags(names, by, tags));
+            excludes_group(node, id_tags.as_ref().unwrap_or(tags))
+        }
+    }
+
+    /// Like [`Plan::out_of_reach`], for single groups.
+    pub(crate) fn excluded_groups(
+        &self,
+        old: &Self,
+    ) -> impl Fn(&str, &Tags) -> bool + Send + Sync + use<> {
         let predecessors = self.predecessors(old, false);
         let new = self.clone();
         let old = old.clone();
@@ -151,7 +169,8 @@ impl Plan {
     }
 
     /// Like [`Plan::out_of_reach`], for the alerts of which only later points can tell: one of
-    /// several measurements is no longer read, or a filter tests a new name that is none of their tags.
+    /// several measurements is no longer read, a filter tests a new name that is none of their tags,
+    /// or it excludes one of the groups that share their ID.
     pub fn may_be_out_of_reach(
         &self,
         old: &Self,
@@ -164,9 +183,11 @@ impl Plan {
                 (old.selection(old_id), self.selection(id)),
             );
         }
+        let excludes_group = self.excluded_groups(old);
         move |node, tags| {
             changes.get(node).is_some_and(|(old, new)| {
                 !old.sources.is_subset(&new.sources)
+                    || excludes_group(node, tags)
                     || new.tested.difference(&old.tested).any(|name| tags.get(name).is_none())
             })
         }
@@ -199,6 +220,18 @@ impl Plan {
         }
         selection
     }
+}
+
+/// Those of an alert's `tags` that its ID `names`, if other groups can have that ID too.
+fn shared_id_tags(names: &[String], by: &Grouping, tags: &Tags) -> Option<Tags> {
+    let is_grouped_by = |name: &str| match by {
+        Grouping::Tags(included) => included.iter().any(|other| **other == *name),
+        Grouping::Star(excluded) => excluded.iter().all(|other| **other != *name),
+    };
+    let (in_id, others): (Vec<_>, Vec<_>) = (tags.iter().cloned())
+        .filter(|(name, _)| is_grouped_by(name))
+        .partition(|(name, _)| names.iter().any(|other| **other == **name));
+    (in_id.len() == names.len() && !others.is_empty()).then(|| in_id.into_iter().collect())
 }
 
 /// What decides which points reach a node.

@@ -39,6 +39,7 @@ impl Task {
         let needs = self.plan.lookbacks();
         let needed = old.plan.lookbacks();
         let is_out_of_reach = self.plan.out_of_reach(&old.plan);
+        let is_excluded = self.plan.excluded_groups(&old.plan);
         let mut read = || -> Result<_, snapshot::SnapshotError> {
             let (_, mut from) = snapshot::open(&bytes)?;
             from.read::<usize>()?;
@@ -68,7 +69,7 @@ impl Task {
                     let is_watching = old_node.is_some_and(AlertNode::watches_rejections);
                     // For a `deadman`, rejected points are silence.
                     if (has_new_filter || is_watching) && !alert.is_deadman() {
-                        node.watch_rejections(filters);
+                        node.watch_rejections(filters, &|tags| is_excluded(name, tags));
                     }
                     // A condition whose calls have changed has lost the readings of its `rate`.
                     let new = &self.plan.nodes[id];

@@ -86,6 +86,40 @@ fn an_alert_ends_if_its_points_keep_arriving_and_a_new_filter_rejects_them_all()
 }
 
 #[test]
+fn an_edit_ends_a_shared_id_only_if_it_excludes_all_its_firing_groups() {
+    const HOT: &str = "cpu,rack=r,host=hot v=99";
+    const WARM: &str = "cpu,rack=r,host=warm v=85";
+    let script = |filter: &str| {
+        format!(
+            r#"stream|from('cpu').groupBy('rack', 'host'){filter}|alert().id('{{{{ .Tags.rack }}}}')
+                .warn(lambda: "v" > 80).crit(lambda: "v" > 90).stateChangesOnly().topic('t')"#
+        )
+    };
+    let without_hot = script(r#".where(lambda: "host" != 'hot')"#);
+    for (before, after, expect) in [
+        (vec![HOT, WARM], vec![HOT, WARM], ["r CRITICAL", "r WARNING"]),
+        // The excluded host need not report any more.
+        (vec![HOT], vec![], ["r CRITICAL", "r OK"]),
+    ] {
+        let mut bench = start(&script(""));
+        run(&mut bench, 1..20, |_| before.clone());
+        edit(&mut bench, &without_hot);
+        run(&mut bench, 20..25, |_| after.clone());
+        assert_eq!(raised(&bench), expect);
+    }
+
+    let plan = |script: &str| plan_of(TaskType::Stream, script, &BTreeMap::new()).expect("valid");
+    let tags: Tags = [("host", "hot"), ("rack", "r")]
+        .into_iter()
+        .map(|(name, value)| (name.into(), value.into()))
+        .collect();
+    for (new, is_out) in [(without_hot, false), (script(r#".where(lambda: "rack" != 'r')"#), true)]
+    {
+        assert_eq!(plan(&new).out_of_reach(&plan(&script("")))("alert2", &tags), is_out, "{new}");
+    }
+}
+
+#[test]
 fn another_measurement_excludes_an_alert_unless_it_is_about_silence() {
     let alert = "|alert().id('x').crit(lambda: TRUE)";
     let query =

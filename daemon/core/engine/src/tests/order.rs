@@ -273,7 +273,7 @@ fn a_host_whose_clock_is_set_back_goes_on_where_it_was() {
     let each = r#"|alert().crit(lambda: "v" > 4)"#;
     for (nodes, before, after, expect) in [
         (THRESHOLD, "a=9", "a=9", "9@300"),
-        (THRESHOLD, "a=9", "a=1", "9@300 1@60+60 (6 out-of-order)"),
+        (THRESHOLD, "a=9", "a=1", "9@300 1@120 (6 out-of-order)"),
         (&held, "a=9", "a=9", "9@120 (6 out-of-order)"),
         (minutes, "a=1", "a=1", "6@60+60 6@120 6@180 (6 late)"),
         (&held, "a/x=9 a/y=9", "a/x=9 a/y=9", "9@120 (18 out-of-order)"),
@@ -288,6 +288,30 @@ fn a_host_whose_clock_is_set_back_goes_on_where_it_was() {
     let writes = steady("a/x=1 a/y=1", 0..60, 0) + &steady("a/x=1 a/y=1", 60..190, -7_200);
     let expect = "12@-7140+7290 12@-7080+7230 12@-7020+7230 (12 stale)";
     assert_eq!(play(&format!("{BY_HOST}{minutes}"), &writes), expect);
+}
+
+#[test]
+fn going_back_over_the_points_after_such_a_step_sends_no_recovery() {
+    let writes = steady("a=1", 0..60, 183) + &steady("a=1", 60..80, 0) + &steady("a=9", 80..190, 0);
+    assert_eq!(play(&format!("{BY_HOST}{THRESHOLD}"), &writes), "9@80");
+}
+
+#[test]
+fn a_window_that_is_not_full_holds_only_the_conditions_that_zero_would_meet() {
+    let window = "|window().period(1m).every(20s).align()";
+    for (function, condition, expect) in [
+        ("count('v')", r#""count" < 5"#, ""),
+        ("count('v')", r#""count" < 7"#, "6@60"),
+        ("count('v')", r#""count" > 1"#, "2@20"),
+        ("count('v')", r#""count" < 5 AND "host" == 'a'"#, ""),
+        ("count('v')", r#""count" > 1 AND "count" < 5"#, "2@20 6@60"),
+        ("sum('v')", r#""sum" / 60.0 < 0.07"#, ""),
+        ("mean('v')", r#""mean" < 5"#, "1@20"),
+    ] {
+        let alert = format!("|alert().crit(lambda: {condition}).stateChangesOnly()");
+        let script = format!("{BY_HOST}{window}|{function}{alert}");
+        assert_eq!(play(&script, &steady("a=1", 0..100, 0)), expect, "{condition}");
+    }
 }
 
 #[test]

@@ -60,6 +60,19 @@ fn a_group_with_a_single_point_is_overdue_after_three_points_of_another_one() {
 }
 
 #[test]
+fn the_id_also_drops_to_the_level_of_another_group_in_a_long_gap() {
+    let mut bench = Bench::start(SCRIPT, &settings()).expect("valid");
+    bench.task.set_sending(crate::Sending::Changes, bench.clock, &bench.topics);
+    for (second, high) in [(1, 2), (2, 0), (3, 0)] {
+        let time = Time(second * 1_000_000_000);
+        let line = |state, value| format!("m,host=a,state={state} v={value} {}", time.0);
+        bench.write_at(time, &[line("low", 1), line("high", high)]);
+    }
+    let last = bench.topics.raised.last().map(|(_, body)| body.level);
+    assert_eq!(last, Some(alert::Level::Warning));
+}
+
+#[test]
 fn the_id_has_the_highest_level_of_its_groups() {
     for (groups, expect) in [
         (&["22000000000", "02222222220"][..], "0 CRITICAL, 1 CRITICAL, 10 OK"),

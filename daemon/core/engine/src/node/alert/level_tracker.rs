@@ -182,6 +182,11 @@ impl LevelTracker {
         self.published
     }
 
+    /// True if topics and receivers already have this level.
+    pub(super) fn has_sent(&self, level: Level) -> bool {
+        level == self.published && !self.is_unsent
+    }
+
     /// The level, unless events are being held back.
     pub(super) fn sent_level(&self) -> Option<Level> {
         (self.level == self.published && !self.is_unsent && !self.flapping).then_some(self.level)

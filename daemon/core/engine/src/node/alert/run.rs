@@ -260,10 +260,11 @@ impl RunningNode for AlertNode {
     }
 
     fn wakes_at(&self) -> Option<Time> {
-        self.next_expiry()
+        self.next_expiry().into_iter().chain(self.next_exclusion()).min()
     }
 
     fn wake(&mut self, out: &mut Out<'_>) {
+        self.end_excluded(out);
         self.expire(out);
     }
 
@@ -322,6 +323,7 @@ impl RunningNode for AlertNode {
         if resumption.origin != SnapshotOrigin::Peer {
             self.states.iter_mut().for_each(|tracked| tracked.has_level = false);
         }
+        self.schedule_exclusions(resumption.now);
         self.register_inhibitions();
         self.index_shared_ids();
     }

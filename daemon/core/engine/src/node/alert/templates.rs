@@ -45,7 +45,7 @@ pub(super) struct Templates {
     /// The id depends on the measurement.
     id_has_name: bool,
     /// The tags that the id depends on. An empty name stands for all tags.
-    id_tags: Box<[String]>,
+    pub(super) id_tags: Box<[String]>,
     /// The id depends on the whole group, or on all tags.
     pub(super) id_has_group: bool,
     message: Text,

@@ -107,7 +107,7 @@ impl Evaluator {
         if self.withheld.is_none() {
             self.triggered[body.level as usize] += 1;
         }
-        let is_repeat = body.level == state.tracker.published() && body.level != Level::Ok;
+        let is_repeat = state.tracker.has_sent(body.level) && body.level != Level::Ok;
         state.tracker.mark_published(true);
         if is_repeat && out.has_passed_before() {
             return Arc::new(body);

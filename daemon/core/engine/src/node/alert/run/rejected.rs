@@ -1,9 +1,10 @@
 //! Ends the alerts whose points keep arriving after an edit, but are all rejected by its filters.
 //!
 //! A filter on a field can't be decided from an alert's tags, so only later points can tell.
-//! Silence decides nothing.
+//! Silence decides nothing. A group that its tags exclude ends at once. That is left to this module
+//! if it shares its ID, because only the node knows whether other groups keep the alert firing.
 
-use model::{Dimensions, Duration, Group, Time};
+use model::{Dimensions, Duration, Group, Tags, Time};
 use rustc_hash::FxHashMap;
 
 use super::AlertNode;
@@ -24,6 +25,8 @@ pub(super) struct Rejections {
     dimensions: Vec<Dimensions>,
     /// The groups that were firing at the edit, and have had no data since.
     groups: FxHashMap<Group, Rejected>,
+    /// The wall-clock time at which to end the groups that need no rejected points.
+    due: Option<Time>,
 }
 
 #[derive(Clone, Default)]
@@ -34,8 +37,14 @@ struct Rejected {
     newest: Option<Time>,
     /// The number of different times.
     count: i64,
-    /// How long the rejections must last.
+    /// How long the rejections must last. Zero if the group's tags exclude it.
     limit: Duration,
+}
+
+impl Rejected {
+    fn is_excluded(&self) -> bool {
+        self.limit == Duration(0)
+    }
 }
 
 /// What a snapshot keeps of [`Rejections`]. The counting starts again after a restart.
@@ -52,17 +61,26 @@ codec!(
 
 impl AlertNode {
     /// Starts to watch which points of the firing alerts these nodes reject.
-    pub(crate) fn watch_rejections(&mut self, filters: Vec<usize>) {
+    pub(crate) fn watch_rejections(
+        &mut self,
+        filters: Vec<usize>,
+        is_excluded: &dyn Fn(&Tags) -> bool,
+    ) {
         let firing = self.states.iter().filter_map(|(group, tracked)| {
             let state = tracked.slot.as_ref().filter(|state| state.values.id().is_some())?;
-            Some((group.clone(), state.last.usual_silence().max(MIN_TIME)))
+            let limit = if is_excluded(&state.alert_tags()) {
+                Duration(0)
+            } else {
+                state.last.usual_silence().max(MIN_TIME)
+            };
+            Some((group.clone(), limit))
         });
         self.watch(WatchedGroups { filters, limits: firing.collect() });
     }
 
     pub(super) fn watch(&mut self, WatchedGroups { filters, limits }: WatchedGroups) {
         let mut watch =
-            Rejections { filters, dimensions: Vec::new(), groups: FxHashMap::default() };
+            Rejections { filters, dimensions: Vec::new(), groups: FxHashMap::default(), due: None };
         for (group, limit) in limits {
             if !watch.dimensions.contains(group.dimensions()) {
                 watch.dimensions.push(group.dimensions().clone());
@@ -79,6 +97,34 @@ impl AlertNode {
                 groups.filter_map(|group| Some((group.clone(), watch.groups.get(group)?.limit)));
             WatchedGroups { filters: watch.filters.clone(), limits: limits.collect() }
         })
+    }
+
+    /// Call this when the node resumes.
+    pub(super) fn schedule_exclusions(&mut self, now: Time) {
+        if let Some(watch) = &mut self.rejections {
+            watch.due = watch.groups.values().any(Rejected::is_excluded).then_some(now);
+        }
+    }
+
+    /// The wall-clock time at which to call [`Self::end_excluded`].
+    pub(super) fn next_exclusion(&self) -> Option<Time> {
+        self.rejections.as_ref()?.due
+    }
+
+    /// Ends the groups that their tags exclude.
+    pub(super) fn end_excluded(&mut self, out: &mut Out<'_>) {
+        let Some(watch) = self.rejections.as_mut().filter(|watch| watch.due.is_some()) else {
+            return;
+        };
+        watch.due = None;
+        // The states have the same order on all members.
+        let groups = self.states.iter().map(|(group, _)| group);
+        let excluded =
+            groups.filter(|group| watch.groups.get(group).is_some_and(Rejected::is_excluded));
+        for group in excluded.cloned().collect::<Vec<_>>() {
+            self.note_accepted(&group);
+            self.end_group(&group, out.now(), Ending::Rejected, out);
+        }
     }
 
     pub(crate) fn watches_rejections(&self) -> bool {
