@@ -197,6 +197,10 @@ impl Dedup {
                 queue.last_activity = now;
             }
             queue.events.insert(position, Waiting { event: Arc::clone(event), since: now });
+            // A successful retry of a later event would mark this one as done, too.
+            if queue.sending.is_some_and(|sending| position < sending.position) {
+                self.stop_and_keep_turn(id);
+            }
         }
         if let Some(queue) = self.queues.get_mut(&id)
             && offerer.is_some_and(|offerer| offerer.is_sending)
@@ -376,9 +380,7 @@ impl Dedup {
     /// again. No queue is passed on, because the next member may lack its events.
     pub fn stop_all(&mut self) {
         for id in self.queues_where(|queue| queue.sending.is_some()) {
-            self.stop(id);
-            let sending = self.queues.get_mut(&id).and_then(|queue| queue.sending.as_mut());
-            sending.expect("the queue is sending").keeps_turn = true;
+            self.stop_and_keep_turn(id);
         }
     }
 
@@ -494,7 +496,7 @@ impl Dedup {
     }
 
     /// The waiting events of one queue, oldest first.
-    pub fn waiting_in(&self, queue: QueueId) -> impl Iterator<Item = PendingEvent> {
+    pub fn waiting_in(&self, queue: QueueId) -> impl DoubleEndedIterator<Item = PendingEvent> {
         self.queues.get(&queue).into_iter().flat_map(pending_events)
     }
 
@@ -527,6 +529,12 @@ impl Dedup {
         };
         sending.is_stopping = true;
         self.outputs.push_back(Output::Stop { queue: id, handler: handler_name(queue) });
+    }
+
+    fn stop_and_keep_turn(&mut self, id: QueueId) {
+        self.stop(id);
+        let sending = self.queues.get_mut(&id).and_then(|queue| queue.sending.as_mut());
+        sending.expect("the queue is sending").keeps_turn = true;
     }
 
     /// Sends the position and the worker of a queue to the other members among `to`.
@@ -580,7 +588,7 @@ fn handler_name(queue: &Queue) -> HandlerName {
     HandlerName { topic: queue.topic.clone(), handler: queue.handler.clone() }
 }
 
-fn pending_events(queue: &Queue) -> impl Iterator<Item = PendingEvent> {
+fn pending_events(queue: &Queue) -> impl DoubleEndedIterator<Item = PendingEvent> {
     queue.events.values().map(|waiting| PendingEvent {
         event: Arc::clone(&waiting.event),
         handler: queue.handler.clone(),

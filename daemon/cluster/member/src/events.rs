@@ -11,6 +11,7 @@
 mod availability;
 mod backlog;
 mod catch_up_wait;
+mod copies;
 mod corrections;
 mod deliver;
 mod delivery_order;
@@ -44,7 +45,7 @@ mod tasks;
 mod undecided;
 mod unrouted;
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use alert::{Event, GroupKey};
@@ -111,7 +112,11 @@ pub(crate) struct Events {
     states: States,
     handlers: Handlers,
     publisher: Publisher,
+    /// When to end the copies that a changed `publish` handler has left behind.
+    copies_due: Option<Duration>,
     group_messages: GroupMessages,
+    /// The topics whose handlers have changed while this member's states may have been outdated.
+    unobserved: BTreeSet<Str>,
     edited_scripts: EditedScripts,
 
     // Which member sends an event, and when.
@@ -147,7 +152,9 @@ impl Events {
             states: States::new(config),
             handlers: Handlers::default(),
             publisher: Publisher::default(),
+            copies_due: None,
             group_messages: GroupMessages::new(config),
+            unobserved: BTreeSet::new(),
             edited_scripts: EditedScripts::default(),
             order: DeliveryOrder::new(me, config.deduplicate_inline, now),
             dedup: new_dedup(me, config),
@@ -245,10 +252,12 @@ impl Events {
     pub(crate) fn timeout(&self) -> Option<Duration> {
         let window = Publisher::poll_timeout(&self.handlers);
         let window = window.map(|at| self.now.at(at).max(self.now.elapsed));
-        let report = if self.order.may_report() {
+        let report = if !self.order.may_report() {
+            None
+        } else if self.unobserved.is_empty() {
             self.group_messages.reporter().poll_timeout(self.now.wall)
         } else {
-            None
+            Some(self.now.wall)
         };
         let report = report.map(|at| self.now.at(at).max(self.now.elapsed));
         let timeouts = [
@@ -259,6 +268,7 @@ impl Events {
             // Retries wait for the end of a hold, too.
             self.order.held_until(),
             self.corrections.due(),
+            self.copies_due,
             self.undecided_timeout(),
             self.forwarding_timeout(),
         ];
@@ -273,6 +283,7 @@ impl Events {
         self.shared_ids.drop_outdated(&self.order);
         self.raise_decided();
         self.send_due_corrections();
+        self.end_unpublished_copies();
         self.dedup.handle_timeout(now, &self.order);
         self.probe_receivers();
         self.publisher.handle_timeout(&mut self.handlers, self.now.wall);

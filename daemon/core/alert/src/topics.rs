@@ -262,6 +262,11 @@ impl Topics {
         topic.states.get(id).map(Entry::state)
     }
 
+    /// True if the state of an id has come as an event, and so has passed the handlers.
+    pub fn was_collected(&self, topic: &str, id: &str) -> bool {
+        matches!(self.any(topic).and_then(|topic| topic.states.get(id)), Some(Entry::Event(_)))
+    }
+
     /// The state of an event id in an open or closed topic as an event. `position` is that of the
     /// state.
     pub fn last_event(&self, topic: &Str, id: &Str, position: Position) -> Option<Arc<Event>> {

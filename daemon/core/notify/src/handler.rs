@@ -131,6 +131,11 @@ impl Handler {
         self.action.kind.name == "exec"
     }
 
+    /// True for the kind `publish`.
+    pub fn publishes(&self) -> bool {
+        self.action.kind.name == "publish"
+    }
+
     /// Its `notify` block.
     pub fn policy(&self) -> Option<&Policy> {
         self.policy.as_deref()

@@ -64,8 +64,18 @@ fn farewell_text(farewell: Farewell) -> &'static str {
         Farewell::HandlerChanged => "its handler was changed",
         Farewell::HandlerDeleted => "its handler was deleted",
         Farewell::TopicDeleted => "its topic was deleted",
-        Farewell::Outdated => "its rule or its handler has changed since the last notification",
+        Farewell::Outdated => "the last notification was out of date",
     }
+}
+
+/// Why a published copy ends while its alert is still firing.
+const UNPUBLISHED: &str = "it's no longer published to this topic";
+
+/// The end of this copy of a firing alert.
+pub(crate) fn unpublished(copy: &Event) -> Event {
+    let mut end = Event { is_unpublished: true, ..left(copy, UNPUBLISHED) };
+    Arc::make_mut(&mut end.body).quiet = !copy.body.data.recoverable;
+    end
 }
 
 /// The end of an incident whose alert is still firing.
@@ -102,6 +112,8 @@ pub fn kept_open_by<'a>(
     end: &Event,
     has_left: bool,
 ) -> Option<&'a Arc<Handler>> {
+    let is_unpublished = end.body.why_ended.as_deref() == Some(UNPUBLISHED);
+    let has_left = has_left || is_unpublished;
     let may_share_id = sender.keeps_incidents() && end.body.has_default_id();
     if !has_left && !may_share_id {
         return None;
@@ -124,5 +136,9 @@ pub fn kept_open_by<'a>(
         };
         is_open && (has_left || state.is_some_and(|state| is_other_rule(&state)))
     };
-    facts.handlers.sending_like(sender).find(has_incident)
+    // The sender's own report still has the copy that this message ends.
+    let is_own_report = |other: &Handler| {
+        is_unpublished && other.policy().is_some() && other.name() == sender.name()
+    };
+    facts.handlers.sending_like(sender).filter(|other| !is_own_report(other)).find(has_incident)
 }

@@ -1,15 +1,16 @@
 //! Passes events on to other topics: `publish` at once, and `aggregate` as one summary per
 //! interval.
 
-use std::collections::{BTreeSet, VecDeque};
-use std::sync::Arc;
+mod copies;
 
-use alert::{AnonymousTopic, Event, HandlerName, Level, Source, Topics};
+use std::collections::{BTreeSet, VecDeque};
+
+use alert::{Event, HandlerName, Level, Source};
 use model::{Duration, Str, Time};
 use serde::{Deserialize, Serialize};
 
 use crate::aggregate::Aggregate;
-use crate::{Handler, Handlers, Verdict};
+use crate::{Handlers, Verdict};
 
 /// Holds the events that `publish` and `aggregate` handlers produce. Each of them begins at the
 /// first stage again.
@@ -23,7 +24,7 @@ pub struct Publisher {
     /// The topics that each event has reached since `events` was last empty. An event enters a
     /// topic only once, or it would multiply wherever several paths lead from one topic to another.
     visited: BTreeSet<Visit>,
-    /// The recoveries for copies of alerts, which follow if no handler publishes them.
+    /// The ends of copies of alerts, which follow if no handler publishes them.
     unpublished: VecDeque<Event>,
     collected: VecDeque<CollectedEvent>,
 }
@@ -123,39 +124,6 @@ impl Publisher {
             }
         }
         unpublished
-    }
-
-    /// Call this with each event that [`Self::publish`] gets, and with quiet ones. If it's a
-    /// recovery, the copies of its alert end even if no handler publishes it.
-    pub fn end_copies(&mut self, handlers: &Handlers, topics: &Topics, event: &Event) {
-        // A node raises its event in its anonymous topic first, and then in its named one.
-        let may_be_origin = || {
-            !AnonymousTopic::is(&event.topic)
-                || handlers.for_topic(&event.topic).any(|handler| handler.action().is_internal())
-        };
-        if event.body.level == Level::Ok && event.hops == 0 && may_be_origin() {
-            let copies = topics.topics_with_copy(&event.body);
-            let ends = copies.filter_map(|topic| event.published_to(topic.clone()));
-            self.unpublished.extend(ends.map(|end| Event { is_unpublished: true, ..end }));
-        }
-    }
-
-    /// Call this with the firing alerts of a topic when one of its handlers is new or has changed.
-    /// If that is a `publish` handler, it copies them to the topics that lack them.
-    pub fn publish_firing(&mut self, handler: &Handler, topics: &Topics, states: &[Arc<Event>]) {
-        if handler.spec().kind != "publish" {
-            return;
-        }
-        let is_live = |state: &&Arc<Event>| !state.body.quiet && !state.body.source.is_replay();
-        for state in states.iter().filter(is_live).filter(|state| handler.takes(state)) {
-            self.visited.insert(Visit::from_event(state));
-            for target in handler.action().targets() {
-                let has_copy = topics.topics_with_copy(&state.body).any(|topic| **topic == *target);
-                let copy = state.published_to(target.into()).filter(|_| !has_copy);
-                self.events
-                    .extend(copy.filter(|copy| self.visited.insert(Visit::from_event(copy))));
-            }
-        }
     }
 
     /// Puts an event back into its window after a restart. Call it in the order of the windows.

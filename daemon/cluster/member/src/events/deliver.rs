@@ -76,6 +76,9 @@ impl Events {
         let Finished { event, handler, key, end, .. } = finished;
         let queue = QueueId(*key);
         if event.farewell().is_some() {
+            if *end == End::Delivered {
+                self.recent_deliveries.forget(queue);
+            }
             self.farewell_finished(finished);
             return;
         }
@@ -101,7 +104,7 @@ impl Events {
             self.restore_if_withdrawn(event, &handler.handler);
             self.note_delivery(event, &handler.handler);
         }
-        self.repair_after(finished);
+        self.repair_after(handler, event, end);
         self.end_turn(finished);
         self.resend_overtaken(queue..=queue);
     }
@@ -158,7 +161,7 @@ impl Events {
             self.compose_farewell(attempt, handler, farewell)?
         } else if queued.group.is_some() {
             self.compose(QueueId(attempt.key)).ok_or(End::Cancelled)?
-        } else if self.is_abandoned(&attempt.handler, handler, queued) {
+        } else if self.is_abandoned(attempt, handler) {
             return Err(End::GivenUp("its handler was deleted".to_owned()));
         } else {
             handler.outgoing(queued)
@@ -168,7 +171,7 @@ impl Events {
         }
 
         if queued.farewell().is_some() {
-            self.pass_incident_on(&attempt.handler, handler, &event);
+            self.pass_incident_on(attempt, handler, &event);
         }
         let has_left = queued.farewell().is_some()
             || (queued.group.is_none() && queued.body.level != Level::Ok);

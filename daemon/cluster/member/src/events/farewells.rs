@@ -8,10 +8,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use alert::{AnonymousTopic, Event, Farewell, Forced, GroupKey, HandlerName, Level};
+use alert::{AnonymousTopic, Event, Farewell, Forced, GroupKey, HandlerName, Level, Report};
 use dedup::{QueueId, Resumption, Waiting};
 use notify::{Attempt, Destination, End, FAREWELL_TIME, Finished, Handler, Persistence};
 
+use super::former_queues::DELAY;
 use super::group_messages::Context;
 use super::{Effect, Events};
 
@@ -100,17 +101,18 @@ impl Events {
     }
 
     /// True for an event of a deleted handler that has no successor.
-    pub(super) fn is_abandoned(
-        &mut self,
-        name: &HandlerName,
-        old: &Handler,
-        event: &Event,
-    ) -> bool {
+    pub(super) fn is_abandoned(&mut self, attempt: &Attempt, old: &Handler) -> bool {
+        let Attempt { handler: name, event, since, .. } = attempt;
         if !is_orphan(event) {
             return false;
         }
         self.farewells.0.entry(name.clone()).or_default();
-        !self.handlers.sending_like(old).any(|new| *new.spec().topic == *name.topic)
+        // No farewell replaces an end from before the handler had `notify`, as no report lists it.
+        let is_owed = old.keeps_incidents()
+            && old.policy().is_some()
+            && event.body.level == Level::Ok
+            && self.now.elapsed < *since + FAREWELL_TIME.to_std();
+        !is_owed && !self.handlers.sending_like(old).any(|new| *new.spec().topic == *name.topic)
     }
 
     /// What the receiver of the `old` handler gets, or else how the delivery ends.
@@ -138,9 +140,13 @@ impl Events {
 
     /// Lets a handler with `notify` continue an incident that the `old` one is about to end, as after
     /// a rename. Its timers or a silence may hold its own first message back for a long time.
-    pub(super) fn pass_incident_on(&mut self, name: &HandlerName, old: &Handler, end: &Event) {
+    pub(super) fn pass_incident_on(&mut self, attempt: &Attempt, old: &Handler, end: &Event) {
+        let name = &attempt.handler;
         let id = end.body.key();
         let reporter = self.group_messages.reporter();
+        let own = reporter.report(GroupKey::new(&name.topic, &name.handler, id));
+        let is_uncertain =
+            own.is_some_and(|own| own.is_uncertain) || self.may_have_arrived(QueueId(attempt.key));
         let successors = self
             .handlers
             .sending_like(old)
@@ -155,9 +161,15 @@ impl Events {
         });
         if let Some(report) = report {
             let key = report.group_key();
-            self.merge_report(report);
+            self.merge_report(Report { is_uncertain, ..report });
             self.effects.push_back(Effect::PushReport(key));
         }
+    }
+
+    /// True if the farewell in this queue has waited for so long that some member has tried it.
+    fn may_have_arrived(&self, queue: QueueId) -> bool {
+        let mut waiting = self.dedup.waiting_in(queue);
+        waiting.any(|pending| pending.since + GRACE + DELAY <= self.now.elapsed)
     }
 
     pub(super) fn farewell_finished(&mut self, finished: &Finished) {
@@ -185,10 +197,11 @@ impl Events {
             if old.policy().is_some() {
                 let is_back =
                     new.is_some_and(|new| is_same_receiver(&new) && new.policy().is_some());
-                self.end_report(
-                    GroupKey::new(&name.topic, &name.handler, event.body.key()),
-                    is_back,
-                );
+                let group = GroupKey::new(&name.topic, &name.handler, event.body.key());
+                if is_back && self.may_have_arrived(QueueId(*key)) {
+                    self.doubt_report(group);
+                }
+                self.end_report(group, is_back);
             }
         }
         self.dedup.ended(self.now.elapsed, QueueId(*key), is_final, &self.order);

@@ -3,23 +3,24 @@
 //! A queue belongs to one version of a task and one handler. After an edit of either, a receiver that
 //! was failing can get the rest of the former queue after the newer events of another one. So the
 //! last event of a former queue is compared with what its receiver should have now, and the
-//! difference is sent.
+//! difference is sent. So is an event whose successors are in no queue, because they've expired or
+//! another handler has matched them.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use alert::{
-    AnonymousTopic, Event, Farewell, Forced, GroupKey, HandlerName, HandlerSpec, Level, Report,
+    AnonymousTopic, Event, Farewell, Forced, GroupKey, HandlerName, HandlerSpec, Level, Position,
 };
 use dedup::{PendingEvent, QueueId};
 use model::Str;
-use notify::{End, Finished, Handler};
+use notify::{End, Handler};
 
+use super::Events;
 use super::handler_changes::placed;
-use super::{Effect, Events};
 
 /// An event that has waited for this long may have been overtaken by those of other queues.
-const DELAY: Duration = Duration::from_secs(5);
+pub(super) const DELAY: Duration = Duration::from_secs(5);
 
 /// After this time, every member has had its turn with an event of a stopped task.
 const RETIREMENT: Duration = Duration::from_secs(30);
@@ -44,6 +45,10 @@ impl Events {
         end: &Event,
     ) -> Option<HandlerName> {
         let Truth::Held(holder, state) = self.truth_after(name, sender, end)? else { return None };
+        // Only a pager takes another rule's alert for the same one. Others get both, in order.
+        if !sender.keeps_incidents() && state.body.data.task != end.body.data.task {
+            return None;
+        }
         // A queue that begins an incident may drop it as a whole, and so can't take over an open one.
         let holder = holder.name();
         let queue = QueueId::new(&state, &holder.handler);
@@ -54,8 +59,7 @@ impl Events {
 
     /// Queues what a receiver needs after an event of a former queue. Call it when the delivery has
     /// ended, and before de-duplication learns of that.
-    pub(super) fn repair_after(&mut self, finished: &Finished) {
-        let Finished { handler: name, event, end, .. } = finished;
+    pub(super) fn repair_after(&mut self, name: &HandlerName, event: &Arc<Event>, end: &End) {
         let Some(sender) = self.handlers.for_event(name, event) else { return };
         let told = match end {
             End::Delivered => sender.outgoing(event).body.level,
@@ -69,12 +73,7 @@ impl Events {
             Some(Truth::Held(holder, state)) if state.body.level != told => {
                 self.resend(&holder, &state, told);
             }
-            Some(Truth::Elsewhere)
-                if told != Level::Ok && gets_ends && sender.keeps_incidents() =>
-            {
-                self.take_back(name, &sender, event, told);
-            }
-            Some(Truth::Ended) if told != Level::Ok && gets_ends => {
+            Some(Truth::Elsewhere | Truth::Ended) if told != Level::Ok && gets_ends => {
                 self.take_back(name, &sender, event, told);
             }
             _ => {}
@@ -87,12 +86,21 @@ impl Events {
             return None;
         }
         let own_queue = QueueId::new(event, &name.handler);
-        let last = self.dedup.waiting_in(own_queue).last();
-        let last = last.filter(|last| last.event.body.position == event.body.position)?;
-        // A member that was offered a forced recovery doesn't know how long it has waited.
-        let is_old = event.is_forced_recovery() && DELAY <= self.age_of(event);
-        let was_delayed =
-            is_old || self.dedup.is_uncertain(own_queue) || last.since + DELAY <= self.now.elapsed;
+        // The queue is empty if another member has finished it during this one's attempt.
+        // A farewell may follow, but is skipped if another handler has the incident.
+        let is_for_receiver = |PendingEvent { event, .. }: &PendingEvent| {
+            let handler = || self.handlers.for_event(name, event);
+            event.farewell().is_none()
+                && handler().is_none_or(|other| other.destination() == sender.destination())
+        };
+        let last = self.dedup.waiting_in(own_queue).rfind(is_for_receiver);
+        if last.as_ref().is_some_and(|last| last.event.body.position != event.body.position) {
+            return None;
+        }
+        // A member that was offered an event doesn't know how long it has waited.
+        let is_old = event.forced.is_some() && DELAY <= self.age_of(event);
+        let has_waited = last.is_none_or(|last| last.since + DELAY <= self.now.elapsed);
+        let was_delayed = is_old || has_waited || self.dedup.is_uncertain(own_queue);
 
         // A handler that holds an alert need not match its current level.
         let mut idle_holder = None;
@@ -163,18 +171,23 @@ impl Events {
         self.now.wall.since(event.body.time).to_std()
     }
 
-    /// True if an event has waited, and its alert now has a level that `sender` doesn't match.
-    /// Another handler may have sent that level to the same receiver.
-    fn has_left_match(&self, name: &HandlerName, sender: &Handler, event: &Event) -> bool {
-        if !sender.has_match() {
-            return false;
-        }
+    /// True if an event has waited and is alone in its queue, although its alert has another level
+    /// now, or one that `sender` doesn't match.
+    fn is_outdated(&self, name: &HandlerName, sender: &Handler, event: &Event) -> bool {
+        let Event { topic, body, .. } = event;
         let mut waiting = self.dedup.waiting_in(QueueId::new(event, &name.handler));
-        let has_waited = waiting.next().is_some_and(|one| one.since + DELAY <= self.now.elapsed);
-        let state = || self.states.last_event(&event.topic, event.body.key());
-        has_waited
-            && waiting.next().is_none()
-            && state().is_some_and(|state| state.body.level != Level::Ok && !sender.takes(&state))
+        let Some(only) = waiting.next().filter(|_| waiting.next().is_none()) else { return false };
+        // A member that returns can offer an event that has expired here, along with its end.
+        let may_have_expired = || {
+            self.delivery_timeout <= self.age_of(event)
+                && self.states.topics().was_collected(topic, body.key())
+        };
+        let has_waited = only.since + DELAY <= self.now.elapsed || may_have_expired();
+        let is_outdated = |state: Arc<Event>| {
+            (body.position < state.body.position && state.body.level != body.level)
+                || (state.body.level != Level::Ok && !sender.takes(&state))
+        };
+        has_waited && self.states.last_event(topic, body.key()).is_some_and(is_outdated)
     }
 
     /// True for a recovery whose alert has begun again under another key, and so in another queue.
@@ -205,7 +218,7 @@ impl Events {
         }
         // A handler that has gained `notify` sends its messages from another queue.
         if sender.policy().is_some()
-            || self.has_left_match(name, sender, event)
+            || self.is_outdated(name, sender, event)
             || self.has_left_key(sender, event)
         {
             return true;
@@ -224,7 +237,10 @@ impl Events {
         match self.states.last_event(&event.topic, body.key()) {
             // An edit leaves an OK state without texts where it has taken the alert away.
             Some(state) if state.body.message.is_empty() && state.body.level == Level::Ok => true,
-            Some(state) => is_other_version(&state),
+            Some(state) => {
+                is_other_version(&state)
+                    || (state.body.why_ended.is_some() && body.position < state.body.position)
+            }
             // Deleting a task drops its anonymous topics.
             None => {
                 AnonymousTopic::is(&event.topic)
@@ -259,10 +275,7 @@ impl Events {
         let HandlerName { topic, handler } = holder.name();
         if holder.policy().is_some() {
             let key = GroupKey::new(&topic, &handler, state.body.key());
-            let known = self.group_messages.reporter().report(key).expect("it holds the alert");
-            let next = known.followed_by(self.now.wall, known.alerts.iter().cloned());
-            self.merge_report(Report { is_uncertain: true, ..next });
-            self.effects.push_back(Effect::PushReport(key));
+            self.doubt_report(key);
         } else if holder.takes(state) {
             let last = self.last_queued_position(state);
             let position = last.next(last.time);
@@ -275,8 +288,10 @@ impl Events {
 
     /// Ends the incident that the last event of a former queue has left open.
     fn take_back(&mut self, name: &HandlerName, sender: &Handler, event: &Event, told: Level) {
-        let position = event.body.position;
-        let mut end = placed(event, position.next(position.time));
+        let queue = QueueId::new(event, &name.handler);
+        let waiting = self.dedup.waiting_in(queue).map(|pending| pending.event.body.position);
+        let last = waiting.fold(event.body.position.max(self.dedup.done(queue)), Position::max);
+        let mut end = placed(event, last.next(last.time));
         end.previous = told;
         // The event was sent as it is, even if its handler has `notify` by now.
         let spec = HandlerSpec { notify: None, ..HandlerSpec::clone(sender.spec()) };
@@ -291,7 +306,9 @@ impl Events {
             return;
         }
         let carrying = self.dedup.waiting().filter_map(|pending| {
-            let PendingEvent { event, handler: id, since, .. } = pending;
+            let PendingEvent { event, handler: id, .. } = pending;
+            // A queue's later events must reach the same receiver as its first.
+            let since = self.dedup.waiting_in(QueueId::new(&event, &id)).next()?.since;
             let is_plain = event.forced.is_none() && event.group.is_none();
             let is_stuck = since + RETIREMENT <= self.now.elapsed && !event.body.source.is_replay();
             let is_stuck = is_stuck && !self.is_running_anywhere(&event);

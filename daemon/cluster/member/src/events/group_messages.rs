@@ -193,8 +193,8 @@ impl GroupMessages {
     }
 
     /// See [`Reporter::set_handlers`].
-    pub(super) fn set_handlers(&mut self, now: Time, handlers: &Handlers, topic: &Str) -> bool {
-        self.reporter.set_handlers(now, handlers, topic)
+    pub(super) fn set_handlers(&mut self, now: Time, handlers: &Handlers, topic: &Str) {
+        self.reporter.set_handlers(now, handlers, topic);
     }
 
     /// See [`Reporter::await_farewell`]. The farewell takes the place of a message that is queued.
@@ -315,6 +315,11 @@ impl GroupMessages {
 
     pub(super) fn doubt(&self, key: GroupKey) -> Option<&Report> {
         self.doubts.get(&key)
+    }
+
+    /// The doubt about the group whose message is in this queue.
+    pub(super) fn doubt_of(&self, queue: QueueId) -> Option<&Report> {
+        self.doubt(*self.queued.get(&queue)?)
     }
 
     pub(super) fn take_doubts(&mut self, name: &HandlerName) -> Vec<Report> {

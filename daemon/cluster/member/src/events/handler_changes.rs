@@ -75,9 +75,8 @@ impl Events {
         let new = self.put_handler(name, spec)?;
         let has_new_receiver =
             old.as_ref().is_none_or(|old| old.destination() != new.destination());
-        if follows && !new.action().targets().is_empty() {
-            let states: Vec<_> = self.firing_states(&name.topic).collect();
-            self.publisher.publish_firing(&new, &self.states.topics(), &states);
+        if follows {
+            self.follow_publishers(old.as_deref(), Some(&new));
         }
         let change = HandlerChange::new(old, Some(new), Farewell::HandlerChanged);
         if let Some(change) = change.filter(|_| follows) {
@@ -94,6 +93,9 @@ impl Events {
     /// Like [`Self::edit_handler`], for a handler that is gone.
     pub(crate) fn delete_handler(&mut self, name: &HandlerName, follows: bool) {
         let Some(old) = self.handlers.get(name).cloned() else { return };
+        if follows {
+            self.follow_publishers(Some(&old), None);
+        }
         let is_kept = !AnonymousTopic::is(&name.topic) && !old.events_expire();
         let orphans = if is_kept && follows { self.orphans_of(name, &old) } else { Vec::new() };
         let change = HandlerChange::new(Some(old), None, Farewell::HandlerDeleted);
@@ -127,7 +129,7 @@ impl Events {
         }
     }
 
-    fn firing_states(&self, topic: &Str) -> impl Iterator<Item = Arc<Event>> {
+    pub(super) fn firing_states(&self, topic: &Str) -> impl Iterator<Item = Arc<Event>> {
         self.states.index().firing_ids(topic).filter_map(|id| self.states.last_event(topic, &id))
     }
 
@@ -192,7 +194,7 @@ impl Events {
         let id = state.body.key();
         let queue = QueueId::new(state, &name.handler);
         let stored = self.states.position(&name.topic, id);
-        let mut last = stored.max(state.body.position);
+        let mut last = stored.max(state.body.position).max(self.dedup.done(queue));
 
         let is_held = change.old.as_ref().is_some_and(|old| old.holds(state));
         let is_told = (is_held || !alert.waiting.is_empty()) && !alert.is_unsent();
@@ -218,6 +220,8 @@ impl Events {
         let report = reporter.report(GroupKey::new(&name.topic, &name.handler, id));
         let certain = report.filter(|report| !report.is_uncertain);
         let reported = certain.map_or(Level::Ok, alert::Report::level);
+        // A waiting event that doesn't begin its alert follows one that the receiver has.
+        let has_sent = self.dedup.done(queue) != Position::FIRST || !alert.waiting.is_empty();
         if change.resends(state, reported) && !alert.is_level_waiting() {
             last = last.next(last.time);
             let event = Event { previous: change.assumed_level(state), ..placed(state, last) };
@@ -226,7 +230,7 @@ impl Events {
                 self.order.introductions.add(self.now.elapsed, &event, &name.handler);
             }
             self.enqueue(&Arc::new(event), vec![name.handler.clone()], None);
-        } else if change.adopts(state) && is_told && self.dedup.done(queue) != Position::FIRST {
+        } else if change.adopts(state) && is_told && has_sent {
             self.merge_report(reporter.adopted_report(self.now.wall, name, state));
         }
         if stored < last {

@@ -3,11 +3,12 @@
 
 use std::sync::Arc;
 
-use alert::{Event, EventState, Level, Position};
+use alert::{Event, EventOrigin, EventState, Level, Position};
 use model::Str;
 use rpc::{RowKey, TopicState};
 
 use super::ending::ended_at;
+use super::states::ok_without_texts;
 use super::{Effect, Events};
 use crate::persist::Record;
 
@@ -107,6 +108,19 @@ impl Events {
     pub(super) fn remove_state(&mut self, topic: &Str, id: &Str) {
         self.states.remove(topic, id);
         self.state_changed(topic, id);
+    }
+
+    /// Like [`Self::drop_topic`], but keeps the positions of its recoveries. They outrank the firing
+    /// states that a member which was down, or a waiting event, would otherwise bring back.
+    pub(crate) fn drop_all_but_recoveries(&mut self, topic: &Str) {
+        let recovery = |(id, position): (&Str, Position)| {
+            TopicState::new(topic, id, position, ok_without_texts(position, EventOrigin::default()))
+        };
+        let recoveries: Vec<_> = self.states.index().recoveries(topic).map(recovery).collect();
+        self.drop_topic(topic);
+        for state in recoveries {
+            self.merge_state(state);
+        }
     }
 
     /// Drops all states of a topic.

@@ -9,9 +9,10 @@ use std::ops::RangeBounds;
 use std::sync::Arc;
 use std::time::Duration;
 
-use alert::{Event, Level, Position};
+use alert::{Event, HandlerName, Level, Position};
 use dedup::{Dedup, Progress, QueueId};
 use model::Str;
+use notify::End;
 use rpc::StateVersion;
 
 use super::Events;
@@ -48,6 +49,11 @@ impl RecentDeliveries {
         self.by_queue.insert(queue, delivery);
     }
 
+    /// Call this when this member has sent a farewell from the queue.
+    pub(super) fn forget(&mut self, queue: QueueId) {
+        self.by_queue.remove(&queue);
+    }
+
     fn forget_if_settled(&mut self, now: Duration, queue: QueueId) {
         if self.by_queue.get(&queue).is_some_and(|delivery| delivery.settled <= now) {
             self.by_queue.remove(&queue);
@@ -72,7 +78,14 @@ impl RecentDeliveries {
             let Some(newest) = states.version(&event.topic, event.body.key()) else { return true };
             // A repeat of the newest event differs from it only in its number.
             let repeats = newest.position..=Position { number: u32::MAX, ..newest.position };
-            repeats.contains(&dedup.done(*queue)) && states.supersedes(event)
+            let done = dedup.done(*queue);
+            // A former queue never gets as far as the state.
+            let is_former = || {
+                let state = states.last_event(&event.topic, event.body.key());
+                state.is_some_and(|state| state.version != event.version)
+            };
+            (repeats.contains(&done) && states.supersedes(event))
+                || (event.body.position < done && is_former())
         });
         overtaken.map(|(_, delivery)| delivery).collect()
     }
@@ -86,11 +99,15 @@ impl Events {
         let queue = QueueId::new(event, handler);
         // A member that has sent this event, too, may have sent the next one already.
         let is_duplicate = self.dedup.done(queue) == event.body.position;
+        // Several members may be working off the backlog of a receiver that has returned.
+        let mut waiting = self.dedup.waiting_in(queue);
+        let is_backlog = self.dedup.is_uncertain(queue)
+            || waiting.next().is_some_and(|one| one.since + MAX_LAG <= self.now.elapsed);
         // A slow member keeps its turn if it has only one peer, and hears late what that peer has
         // sent.
         let margin = if self.order.slow.has_one_peer() {
             MAX_LAG
-        } else if is_duplicate {
+        } else if is_duplicate || is_backlog {
             SPREAD_TIME
         } else {
             Duration::ZERO
@@ -120,10 +137,20 @@ impl Events {
     pub(crate) fn resend_overtaken(&mut self, queues: impl RangeBounds<QueueId>) {
         let overtaken = self.recent_deliveries.take_overtaken(queues, &self.states, &self.dedup);
         for RecentDelivery { event, handler, .. } in overtaken {
-            if let Some(repeat) = self.repeat_after(&event, &handler) {
+            if self.is_from_former_version(&event) {
+                let name = HandlerName { topic: event.topic.clone(), handler };
+                self.repair_after(&name, &event, &End::Delivered);
+            } else if let Some(repeat) = self.repeat_after(&event, &handler) {
                 self.enqueue(&Arc::new(repeat), vec![handler], None);
             }
         }
+    }
+
+    /// True if an edit of its task has given the alert of an event another queue.
+    fn is_from_former_version(&self, event: &Event) -> bool {
+        let state = self.states.topics().alert(&event.topic, event.body.key());
+        state.is_some_and(|state| state.origin.version != event.version)
+            || self.firing_topics(event).iter().any(|topic| *topic != event.topic)
     }
 
     /// The state of an alert as an event, unless it has the level of the `old` one.

@@ -166,7 +166,9 @@ impl Events {
             // The handler was deleted, or belongs to a script that does not run here.
             return;
         }
+        // An event that is done may be from a topic that has been deleted since.
         let is_new = !event.is_only_for_handler()
+            && !self.dedup.is_done(&event, &name.handler)
             && self.states.position(&event.topic, event.body.key()) < event.body.position;
         let event = if is_new { self.collect(Event::clone(&event)) } else { event };
         let added = self.enqueue(&event, vec![name.handler], Some(from));

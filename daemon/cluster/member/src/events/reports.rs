@@ -28,6 +28,9 @@ impl Events {
 
     pub(super) fn find_due_messages(&mut self) {
         if self.order.may_report() {
+            for topic in std::mem::take(&mut self.unobserved) {
+                self.observe_topic(&topic);
+            }
             let context = Context::new(self.now, &self.handlers, &self.states, &self.order);
             self.group_messages.handle_timeout(context);
         }
@@ -49,8 +52,18 @@ impl Events {
 
     /// Call this after a handler of the topic was set or removed.
     pub(super) fn handlers_changed(&mut self, topic: &Str) {
-        let is_watched = self.group_messages.set_handlers(self.now.wall, &self.handlers, topic);
-        let ids = if is_watched {
+        self.group_messages.set_handlers(self.now.wall, &self.handlers, topic);
+        if self.order.may_report() {
+            self.observe_topic(topic);
+        } else {
+            // A new handler would owe a message for each alert that has ended in this member's
+            // absence.
+            self.unobserved.insert(topic.clone());
+        }
+    }
+
+    fn observe_topic(&mut self, topic: &Str) {
+        let ids = if self.group_messages.reporter().watches(topic) {
             self.states.index().firing_ids(topic).collect()
         } else {
             self.unrouted.ids_in(topic)
@@ -87,7 +100,7 @@ impl Events {
         for topic in
             self.states.index().topics(|topic| self.group_messages.reporter().watches(topic))
         {
-            self.handlers_changed(&topic);
+            self.observe_topic(&topic);
         }
     }
 
@@ -163,10 +176,16 @@ impl Events {
     /// Replaces a placeholder by its message. Returns `None` if there is nothing to say any more.
     pub(super) fn compose(&mut self, queue: QueueId) -> Option<Arc<Event>> {
         let context = Context::new(self.now, &self.handlers, &self.states, &self.order);
+        let doubt = self.group_messages.doubt_of(queue).cloned();
         let message = self.group_messages.compose(context, queue);
         self.record_dropped_news(queue);
         if message.is_none() {
             self.dedup.withdraw_queue(self.now.elapsed, queue, &self.order);
+            // An attempt that got no response may have opened incidents, which must then end.
+            if let Some(doubt) = doubt {
+                self.effects.push_back(Effect::PushReport(doubt.group_key()));
+                self.merge_report(doubt);
+            }
         }
         message
     }
@@ -228,6 +247,14 @@ impl Events {
             self.dedup.merge(self.now.elapsed, queue, sent, &self.order);
         }
         self.dedup.withdraw_queue(self.now.elapsed, queue, &self.order);
+    }
+
+    /// Notes that the receiver may not have what a group's report says, so that it's sent again.
+    pub(super) fn doubt_report(&mut self, key: GroupKey) {
+        let Some(known) = self.group_messages.reporter().report(key) else { return };
+        let next = known.followed_by(self.now.wall, known.alerts.iter().cloned());
+        self.merge_report(Report { is_uncertain: true, ..next });
+        self.effects.push_back(Effect::PushReport(key));
     }
 
     /// Call this when a queue may have lost its placeholder.

@@ -45,7 +45,7 @@ impl Events {
                 self.states.index().firing_ids(topic).filter(is_old).collect();
             if !new.is_anonymous {
                 self.follow_node(&EditedNode { topic: topic.clone(), old: handlers, alerts }, &[]);
-            } else if !alerts.is_empty() {
+            } else if !alerts.is_empty() || self.dedup.is_busy(topic) {
                 nodes.push(EditedNode { topic: new.source.name().clone(), old: handlers, alerts });
             }
         }
@@ -88,7 +88,16 @@ impl Events {
                 if new.is_some() { Farewell::HandlerChanged } else { Farewell::HandlerDeleted };
             if let Some(change) = HandlerChange::new(old, new, cause) {
                 let mut queued = self.alerts_of(&name);
-                queued.retain(|alert| alerts.contains(alert.id()) && alert.is_state(&self.states));
+                // The events that wait under this name go to the new receiver, also those of an
+                // alert that has ended.
+                let has_same_name = change.old.as_ref().is_some_and(|old| old.name() == name);
+                queued.retain(|alert| {
+                    if alert.is_state(&self.states) {
+                        alerts.contains(alert.id())
+                    } else {
+                        change.is_move() && has_same_name
+                    }
+                });
                 self.follow_change(&name, &change, queued);
             }
         }

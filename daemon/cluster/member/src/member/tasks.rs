@@ -67,8 +67,12 @@ impl Member {
         let runs_elsewhere =
             peers.iter().any(|peer| self.is_active(*peer) && self.runs_on(id, *peer));
         for topic in self.events.topics_of(id) {
-            if peers.is_empty() || runs_elsewhere {
+            if peers.is_empty() {
                 self.events.drop_topic(&topic);
+                continue;
+            }
+            if runs_elsewhere {
+                self.events.drop_all_but_recoveries(&topic);
                 continue;
             }
             let shared =

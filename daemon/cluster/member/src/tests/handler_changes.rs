@@ -390,6 +390,22 @@ fn a_member_that_was_down_during_an_edit_repeats_nothing() {
 }
 
 #[test]
+fn a_member_that_returns_to_a_new_handler_sends_no_alert_that_has_ended_in_its_absence() {
+    let mut world = firing(3, "", Critical);
+    world.kill(0);
+    let recovery = Arc::new(body(&world, "x", Level::Ok));
+    for member in 1..3 {
+        let event = Event { version: 1, ..Event::new(TOPIC.into(), Arc::clone(&recovery)) };
+        world.input(member, Input::Raise(event));
+    }
+    world.run(MINUTE);
+    define(&mut world, 1, "h", "pager a notify");
+    world.run(MINUTE);
+    world.start(0);
+    assert_eq!(sent(&mut world), "");
+}
+
+#[test]
 fn a_moved_alert_can_still_be_ended_by_hand() {
     let mut world = firing(3, "pager a", Critical);
     define(&mut world, 0, "h", "pager b");

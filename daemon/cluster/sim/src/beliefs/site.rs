@@ -15,7 +15,7 @@ use serde_json::json;
 use tick::TaskType;
 
 use super::receivers::{Address, Belief, Subject};
-use crate::host::{Sample, rack_of};
+use crate::host::{COLLECT_INTERVAL, Sample, rack_of};
 use crate::rules;
 
 /// The hosts that have trouble at times. The first two share their racks with the last two.
@@ -145,22 +145,30 @@ impl Rule {
         if self.is_strict { 82 } else { 90 }
     }
 
-    /// The level of each firing alert, by its ID.
+    fn level(&self, host: usize, Sample { cpu, requests, .. }: Sample) -> Level {
+        match (self.task, self.filter) {
+            _ if self.is_deleted => Level::Ok,
+            (_, Filter::Tag) if host == TAGGED_HOST => Level::Ok,
+            (_, Filter::Field) if host == FRUGAL_HOST => Level::Ok,
+            ("idle", _) if requests >= 10 => Level::Ok,
+            ("idle", _) if self.is_strict => Level::Critical,
+            ("idle", _) => Level::Warning,
+            _ if cpu > self.cpu_limit() => Level::Critical,
+            _ if cpu > 80 => Level::Warning,
+            _ => Level::Ok,
+        }
+    }
+
+    /// The level of each firing alert, by its ID. The hosts' points for one time arrive in any order,
+    /// so an alert is certain only of what one host has shown both at that time and just before.
     fn alerts(&self, measurements: &Measurements, at: Duration) -> BTreeMap<String, Level> {
         let mut alerts = BTreeMap::new();
         for host in 0..ACTIVE_HOSTS {
-            let Sample { cpu, requests, .. } = measurements.sample(host, at);
-            let level = match (self.task, self.filter) {
-                _ if self.is_deleted => continue,
-                (_, Filter::Tag) if host == TAGGED_HOST => continue,
-                (_, Filter::Field) if host == FRUGAL_HOST => continue,
-                ("idle", _) if requests >= 10 => continue,
-                ("idle", _) if self.is_strict => Level::Critical,
-                ("idle", _) => Level::Warning,
-                _ if cpu > self.cpu_limit() => Level::Critical,
-                _ if cpu > 80 => Level::Warning,
-                _ => continue,
-            };
+            let level_at = |at| self.level(host, measurements.sample(host, at));
+            let level = level_at(at).min(level_at(at.saturating_sub(COLLECT_INTERVAL)));
+            if level == Level::Ok {
+                continue;
+            }
             let rack = rack_of(host);
             let id = match self.task {
                 "rack" => format!("r{rack}"),
@@ -240,14 +248,6 @@ impl Site {
             pairs.extend(old.pager.zip(new.pager));
         }
         pairs.into_iter().filter(|(old, new)| old != new).map(|(old, _)| old).collect()
-    }
-
-    /// True if the rule `rack` has gained a filter on a tag since the `old` site.
-    pub(super) fn excludes_more_of_racks(&self, old: &Self) -> bool {
-        let has_filter = |site: &Self| {
-            site.rules.iter().any(|rule| rule.task == "rack" && rule.filter == Filter::Tag)
-        };
-        has_filter(self) && !has_filter(old)
     }
 
     /// The alerts that are firing at a time, and are meant for a receiver.

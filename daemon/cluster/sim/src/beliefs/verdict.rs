@@ -14,6 +14,9 @@ use crate::world::World;
 /// time: a probe of the receiver, or the reading of missed points.
 const MAX_DELAY: Duration = Duration::from_secs(150);
 
+/// The longest time from an edit to the collection of the first point that the new rule judges.
+const POINT_DELAY: Duration = COLLECT_INTERVAL;
+
 /// What has happened in a run.
 pub(super) struct Course {
     /// The definitions, each with the time of its deployment.
@@ -126,18 +129,28 @@ impl Course {
     }
 
     fn was_always_meant(&self, address: Address, alert: &Subject, times: Range<Duration>) -> bool {
-        // An edit ends an ID whose highest group it excludes, and another group raises it again.
-        let mut edits = self.sites.windows(2).filter(|pair| times.contains(&pair[1].0));
-        if &*alert.task == "rack" && edits.any(|pair| pair[1].1.excludes_more_of_racks(&pair[0].1))
-        {
-            return false;
-        }
         let ends = self.sites.iter().skip(1).map(|(at, _)| *at).chain([Duration::MAX]);
-        self.sites.iter().zip(ends).all(|((start, site), end)| {
-            let earlier = |at: &Duration| at.checked_sub(COLLECT_INTERVAL);
-            let moments = std::iter::successors(Some(end.min(times.end)), earlier);
-            let mut moments = moments.take_while(|at| times.start.max(*start) <= *at);
-            moments.all(|at| site.meant_for(address, &self.measurements, at).contains_key(alert))
+        let spans: Vec<_> =
+            self.sites.iter().zip(ends).map(|((start, site), end)| (*start..end, site)).collect();
+        spans.iter().all(|(span, site)| {
+            let mut collections = collections(times.start.max(span.start)..times.end.min(span.end));
+            collections.all(|at| {
+                // An alert has the level of an earlier rule until its next point arrives.
+                let is_recent = |earlier: &Range<Duration>| {
+                    earlier.start <= span.start && at < earlier.end.saturating_add(POINT_DELAY)
+                };
+                spans.iter().filter(|(earlier, _)| is_recent(earlier)).all(|(_, earlier)| {
+                    let site = Site { rules: earlier.rules.clone(), routes: site.routes.clone() };
+                    site.meant_for(address, &self.measurements, at).contains_key(alert)
+                })
+            })
         })
     }
+}
+
+/// The times of the points that decide the levels during a span.
+fn collections(span: Range<Duration>) -> impl Iterator<Item = Duration> {
+    let number = |at: Duration| at.div_duration_f64(COLLECT_INTERVAL) as u32;
+    let numbers = (span.start <= span.end).then(|| number(span.start)..=number(span.end));
+    numbers.into_iter().flatten().map(|number| COLLECT_INTERVAL * number)
 }

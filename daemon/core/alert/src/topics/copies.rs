@@ -20,6 +20,17 @@ impl Topics {
         })
     }
 
+    /// The topic and the key of each published copy that is firing.
+    pub fn copies(&self) -> impl Iterator<Item = (&Str, &Str)> {
+        self.copies.iter().map(|(key, topic)| (topic, key))
+    }
+
+    /// True if this alert's own node has raised it in a topic.
+    pub fn has_original(&self, topic: &str, body: &Body) -> bool {
+        let entry = self.any(topic).and_then(|topic| topic.states.get(body.key()));
+        entry.is_some_and(|entry| entry.hops() == 0 && *entry.raised_by().1 == body.source)
+    }
+
     /// Call this after the state of a key was set or removed.
     pub(super) fn index_copy(&mut self, topic: &Str, key: &Str) {
         let entry = self.any(topic).and_then(|topic| topic.states.get(key));

@@ -100,3 +100,32 @@ fn the_old_receiver_of_a_move_is_told_although_its_queue_is_parked() {
     define(&mut world, 0, "h", "pager b");
     assert_eq!(sent(&mut world), "x OK to a, x OK to b");
 }
+
+#[test]
+fn the_old_receiver_of_a_move_is_told_although_an_event_awaits_its_retry() {
+    let mut world = firing(1, "post a", Warning);
+    world.outcome = fails();
+    raise(&mut world, "x", Critical);
+    world.run(20 * SECOND);
+    world.attempts.clear();
+    world.outcome = Outcome::Delivered;
+    define(&mut world, 0, "h", "post b");
+    assert_eq!(sent(&mut world), "x OK to a, x CRITICAL to b");
+}
+
+#[test]
+fn an_expired_alert_that_a_returning_member_still_has_does_not_stay_open() {
+    let mut world = firing(3, "post a", Level::Ok);
+    world.outcome = Outcome::Unavailable { text: "404".into() };
+    raise(&mut world, "x", Critical);
+    world.run(MINUTE);
+    world.kill(0);
+    let recovery = Arc::new(body(&world, "x", Level::Ok));
+    for member in 1..3 {
+        let event = Event { version: 1, ..Event::new(TOPIC.into(), Arc::clone(&recovery)) };
+        world.input(member, Input::Raise(event));
+    }
+    world.run(65 * MINUTE);
+    world.start(0);
+    assert_ne!(last_level(&mut world), Some(Critical));
+}
