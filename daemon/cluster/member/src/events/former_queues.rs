@@ -175,12 +175,14 @@ impl Events {
     /// now, or one that `sender` doesn't match.
     fn is_outdated(&self, name: &HandlerName, sender: &Handler, event: &Event) -> bool {
         let Event { topic, body, .. } = event;
-        let mut waiting = self.dedup.waiting_in(QueueId::new(event, &name.handler));
+        let queue = QueueId::new(event, &name.handler);
+        let mut waiting = self.dedup.waiting_in(queue);
         let Some(only) = waiting.next().filter(|_| waiting.next().is_none()) else { return false };
-        // A member that returns can offer an event that has expired here, along with its end.
+        // A member that returns can have an event that has expired on the others, along with its end.
         let may_have_expired = || {
             self.delivery_timeout <= self.age_of(event)
-                && self.states.topics().was_collected(topic, body.key())
+                && (self.dedup.is_uncertain(queue)
+                    || self.states.topics().was_collected(topic, body.key()))
         };
         let has_waited = only.since + DELAY <= self.now.elapsed || may_have_expired();
         let is_outdated = |state: Arc<Event>| {

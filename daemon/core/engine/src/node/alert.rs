@@ -152,7 +152,7 @@ pub struct AlertOutline {
 #[derive(Clone, Default)]
 pub(crate) struct Alert {
     /// Conditions and reset conditions for INFO, WARNING and CRITICAL.
-    pub(crate) conditions: [Option<Lambda>; 3],
+    conditions: [Option<Lambda>; 3],
     resets: [Option<Lambda>; 3],
     /// `.for()`
     delay: Option<Duration>,

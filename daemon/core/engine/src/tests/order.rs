@@ -297,24 +297,6 @@ fn going_back_over_the_points_after_such_a_step_sends_no_recovery() {
 }
 
 #[test]
-fn a_window_that_is_not_full_holds_only_the_conditions_that_zero_would_meet() {
-    let window = "|window().period(1m).every(20s).align()";
-    for (function, condition, expect) in [
-        ("count('v')", r#""count" < 5"#, ""),
-        ("count('v')", r#""count" < 7"#, "6@60"),
-        ("count('v')", r#""count" > 1"#, "2@20"),
-        ("count('v')", r#""count" < 5 AND "host" == 'a'"#, ""),
-        ("count('v')", r#""count" > 1 AND "count" < 5"#, "2@20 6@60"),
-        ("sum('v')", r#""sum" / 60.0 < 0.07"#, ""),
-        ("mean('v')", r#""mean" < 5"#, "1@20"),
-    ] {
-        let alert = format!("|alert().crit(lambda: {condition}).stateChangesOnly()");
-        let script = format!("{BY_HOST}{window}|{function}{alert}");
-        assert_eq!(play(&script, &steady("a=1", 0..100, 0)), expect, "{condition}");
-    }
-}
-
-#[test]
 fn so_does_a_host_that_flushes_once_a_minute() {
     let flush = |end: i64| {
         let points = (end - 60..end).step_by(10).map(|second| format!(" a=9@{}", second - 6_000));

@@ -39,8 +39,6 @@ pub(in crate::node::alert) struct Evaluator {
     pub(super) keeping: Option<Keeping>,
     /// `None` if only points and barriers let the time of `delay` and `keeping` pass.
     pub(in crate::node::alert) silence: Option<AlertSilence>,
-    /// See [`Plan::levels_at_zero`](crate::Plan::levels_at_zero).
-    pub(super) levels_at_zero: [bool; 3],
     /// `None` until the node observes a point.
     pub(super) shared_tags: Option<Box<SharedTags>>,
     pub(super) rules: Rules,
@@ -97,11 +95,6 @@ impl Evaluator {
             delay: alert.delay.map(|duration| Delay { duration, is_used }),
             keeping: alert.keep.map(|duration| Keeping { duration, is_used }),
             silence: start.plan.alert_silence(start.name).filter(|_| start.lateness().0 > 0),
-            levels_at_zero: if start.lateness().0 > 0 {
-                start.plan.levels_at_zero(start.name)
-            } else {
-                [false; 3]
-            },
             shared_tags: None,
             rules,
             templates,

@@ -163,14 +163,6 @@ impl Evaluator {
             Doubt::LowerBound if judged < current => return false,
             _ => {}
         }
-        // A total is too low until its window is full.
-        if judged > current
-            && out.is_partial()
-            && self.levels_at_zero[judged as usize - 1]
-            && out.acts_on_silence()
-        {
-            return false;
-        }
         // A point that comes again after a step of its clock is older than the one that set the level.
         if judged < current && out.has_passed_before() && out.acts_on_silence() {
             return false;
