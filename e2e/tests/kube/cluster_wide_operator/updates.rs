@@ -89,7 +89,10 @@ fn a_pod_below_the_partition_returns_with_its_configuration() {
     namespace.kubectl(&["delete", "pod", "demo-0"]);
     until("the first pod is back", || {
         let is_new = uids(&cluster).get("demo-0").is_some_and(|uid| *uid != before["demo-0"]);
-        let pod = is_new.then(|| namespace.get("pod", "demo-0")).unwrap_or_default();
+        if !is_new {
+            return Err("it hasn't been recreated".to_owned());
+        }
+        let pod = namespace.get("pod", "demo-0");
         let container = &pod["status"]["containerStatuses"][0];
         if container["ready"] == true { Ok(()) } else { Err(container.to_string()) }
     });

@@ -113,7 +113,7 @@ fn a_stuck_pod_is_a_failure_only_if_no_update_is_about_to_replace_it() {
         ("the partition excludes it", Snapshot { partition: 1, ..old() }, true),
     ] {
         let blocker = snapshot.check_progress().expect_err("a member is down");
-        assert_eq!(matches!(blocker, crate::reason::Blocker::Failed(..)), is_failure, "{case}");
+        assert_eq!(matches!(blocker, Blocker::Failed(..)), is_failure, "{case}");
     }
 }
 

@@ -228,8 +228,10 @@ fn shared_id_tags(names: &[String], by: &Grouping, tags: &Tags) -> Option<Tags> 
         Grouping::Tags(included) => included.iter().any(|other| **other == *name),
         Grouping::Star(excluded) => excluded.iter().all(|other| **other != *name),
     };
-    let (in_id, others): (Vec<_>, Vec<_>) = (tags.iter().cloned())
+    let (in_id, others): (Vec<_>, Vec<_>) = tags
+        .iter()
         .filter(|(name, _)| is_grouped_by(name))
+        .cloned()
         .partition(|(name, _)| names.iter().any(|other| **other == **name));
     (in_id.len() == names.len() && !others.is_empty()).then(|| in_id.into_iter().collect())
 }
