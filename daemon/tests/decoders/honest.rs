@@ -73,6 +73,7 @@ fn messages() -> Vec<Vec<Message>> {
         position: POSITION,
         worker: None,
         is_passed_on: false,
+        level: None,
     };
     let offer =
         |event: Event| Offer { event: event.into(), handler: "h".into(), is_sending: false };
@@ -242,6 +243,7 @@ fn body() -> Body {
         insertions: Insertions::default(),
         key_with_rule: None,
         default_id: None,
+        count_interval: None,
         source: Source::for_node(None, "t", "alert2"),
         position: POSITION,
     }

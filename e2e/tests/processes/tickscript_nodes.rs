@@ -12,8 +12,7 @@ use serde_json::json;
 
 /// The start of every script; most nodes follow it directly.
 const CPU: &str = "stream|from().measurement('cpu').groupBy('host')";
-/// The input of nodes that count by the clock. A write may reach members on both sides of a tick,
-/// which repeats an alert: see DEDUP.md.
+/// The input of nodes that count by the clock.
 const SILENT: &str = "stream|from().measurement('none')";
 const WINDOW: &str = "|window().period(4s).every(4s)";
 

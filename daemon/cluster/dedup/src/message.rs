@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use alert::{Event, HandlerName, Position};
+use alert::{Event, HandlerName, Level, Position};
 use model::{MemberId, Str};
 use serde::{Deserialize, Serialize};
 
@@ -32,6 +32,9 @@ pub struct Progress {
     /// True if the sender only passes on progress that it has heard. `worker` may then be out of
     /// date, so the message counts only if its position is news.
     pub is_passed_on: bool,
+    /// The level of the event at `position`, if the sender knows it.
+    #[serde(default)]
+    pub level: Option<Level>,
 }
 
 /// Passes on an event that others may lack. Sent if it is not done soon, or on leaving.

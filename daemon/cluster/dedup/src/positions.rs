@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use alert::Position;
+use alert::{Level, Position};
 
 use crate::queue::QueueId;
 
@@ -21,6 +21,8 @@ pub(crate) struct Positions {
 #[derive(Clone, Copy, Debug)]
 struct Entry {
     position: Position,
+    /// The level of the event at `position`. It isn't saved, and not every message has it.
+    level: Option<Level>,
     /// Seconds on the monotonic clock.
     updated: u32,
 }
@@ -34,12 +36,22 @@ impl Positions {
         self.entries.get(&queue).map_or(Position::FIRST, |entry| entry.position)
     }
 
+    pub(crate) fn level(&self, queue: QueueId) -> Option<Level> {
+        self.entries.get(&queue)?.level
+    }
+
     /// Moves a position forward. Returns false if it was already there or further.
-    pub(crate) fn advance(&mut self, now: Duration, queue: QueueId, to: Position) -> bool {
+    pub(crate) fn advance(
+        &mut self,
+        now: Duration,
+        queue: QueueId,
+        to: Position,
+        level: Option<Level>,
+    ) -> bool {
         if to <= self.position(queue) {
             return false;
         }
-        let entry = Entry { position: to, updated: now.as_secs() as u32 };
+        let entry = Entry { position: to, level, updated: now.as_secs() as u32 };
         self.entries.insert(queue, entry);
         if self.entries.len() > self.limit {
             let mut updated: Vec<u32> = self.entries.values().map(|entry| entry.updated).collect();
@@ -76,7 +88,7 @@ mod tests {
         let mut done = Positions::new(10);
         let queue = QueueId(1);
         for (to, moves) in [(5, true), (5, false), (3, false), (6, true)] {
-            assert_eq!(done.advance(Duration::ZERO, queue, at(to)), moves, "{to}");
+            assert_eq!(done.advance(Duration::ZERO, queue, at(to), None), moves, "{to}");
         }
         assert_eq!(done.position(queue), at(6));
         assert_eq!(done.position(QueueId(2)), Position::FIRST);
@@ -86,14 +98,14 @@ mod tests {
     fn the_least_recently_updated_half_is_dropped() {
         let mut done = Positions::new(10);
         for n in 0..11 {
-            done.advance(Duration::from_secs(n), QueueId(u128::from(n)), at(1));
+            done.advance(Duration::from_secs(n), QueueId(u128::from(n)), at(1), None);
         }
         assert_eq!(done.len(), 6);
         assert_eq!(done.position(QueueId(4)), Position::FIRST);
         assert_eq!(done.position(QueueId(10)), at(1));
         let mut same = Positions::new(10);
         for n in 0..11 {
-            same.advance(Duration::ZERO, QueueId(n), at(1));
+            same.advance(Duration::ZERO, QueueId(n), at(1), None);
         }
         assert_eq!(same.len(), 6, "all in one second");
     }
@@ -106,7 +118,7 @@ mod tests {
             for n in 0..queues as u64 {
                 // Ids are hashes: they arrive in random order.
                 let id = u128::from(xxhash_rust::xxh3::xxh3_64(&n.to_le_bytes())) << 64;
-                done.advance(Duration::ZERO, QueueId(id), at(1));
+                done.advance(Duration::ZERO, QueueId(id), at(1), None);
             }
             assert_eq!(done.len(), queues);
             std::mem::forget(done);

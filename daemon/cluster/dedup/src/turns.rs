@@ -5,6 +5,7 @@
 
 mod decide;
 mod dropping;
+mod inspect;
 mod offers;
 mod outages;
 
@@ -12,7 +13,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
-use alert::{Event, HandlerName, Position};
+use alert::{Event, HandlerName, Level, Position};
 use model::{MemberId, Str};
 
 use crate::message::{Message, Offerer, Progress};
@@ -158,7 +159,7 @@ impl Dedup {
 
     /// Restores a position saved for [`Output::Done`]. Call it before adding events.
     pub fn restore_done(&mut self, queue: QueueId, position: Position) {
-        self.done.advance(self.now, queue, position);
+        self.done.advance(self.now, queue, position, None);
     }
 
     /// Queues an event that was raised here, or offered by another member. Returns true if it was
@@ -217,13 +218,13 @@ impl Dedup {
     /// Handles another member's progress message.
     pub fn handle_progress(&mut self, now: Duration, progress: Progress, cluster: &impl Cluster) {
         let me = self.config.me;
-        let Progress { queue: id, position, worker, is_passed_on } = progress;
+        let Progress { queue: id, position, worker, is_passed_on, level } = progress;
         self.now = now;
         let is_news = self.done.position(id) < position;
         if is_passed_on && !is_news {
             return;
         }
-        self.advance(id, position);
+        self.advance_with_level(id, position, level);
         let Some(queue) = self.queues.get_mut(&id) else { return };
         if is_news {
             let progress = Progress { is_passed_on: true, ..progress };
@@ -265,7 +266,7 @@ impl Dedup {
         let worker = worker.filter(|worker| *worker != self.config.me);
         self.handle_progress(
             now,
-            Progress { queue, position: to, worker, is_passed_on: false },
+            Progress { queue, position: to, worker, is_passed_on: false, level: None },
             cluster,
         );
     }
@@ -472,56 +473,6 @@ impl Dedup {
         self.timers.first().map(|(at, _)| *at).into_iter().chain(self.next_probe()).min()
     }
 
-    /// The position up to which a queue is done.
-    pub fn done(&self, queue: QueueId) -> Position {
-        self.done.position(queue)
-    }
-
-    /// All known positions, ordered by queue, starting at `from`.
-    pub fn done_from(&self, from: QueueId) -> impl Iterator<Item = (QueueId, Position)> {
-        self.done.starting_at(from)
-    }
-
-    pub fn done_count(&self) -> usize {
-        self.done.len()
-    }
-
-    pub fn is_done(&self, event: &Event, handler: &str) -> bool {
-        event.body.position <= self.done(QueueId::new(event, handler))
-    }
-
-    pub fn is_waiting(&self, event: &Event, handler: &str) -> bool {
-        let queue = self.queues.get(&QueueId::new(event, handler));
-        queue.is_some_and(|queue| queue.events.contains_key(&event.body.position))
-    }
-
-    /// The waiting events of one queue, oldest first.
-    pub fn waiting_in(&self, queue: QueueId) -> impl DoubleEndedIterator<Item = PendingEvent> {
-        self.queues.get(&queue).into_iter().flat_map(pending_events)
-    }
-
-    pub fn waiting(&self) -> impl Iterator<Item = PendingEvent> {
-        self.queues.values().flat_map(pending_events)
-    }
-
-    pub fn waiting_count(&self) -> usize {
-        self.total_size.events
-    }
-
-    /// True if any event of the topic is waiting.
-    pub fn is_busy(&self, topic: &str) -> bool {
-        self.queues.values().any(|queue| *queue.topic == *topic)
-    }
-
-    /// True if no delivery is in progress on this member.
-    pub fn is_idle(&self) -> bool {
-        self.queues.values().all(|queue| queue.sending.is_none())
-    }
-
-    pub fn counters(&self) -> &Counters {
-        &self.counters
-    }
-
     fn stop(&mut self, id: QueueId) {
         let Some(queue) = self.queues.get_mut(&id) else { return };
         let Some(sending) = queue.sending.as_mut().filter(|sending| !sending.is_stopping) else {
@@ -543,14 +494,20 @@ impl Dedup {
             let queue = self.queues.get(&id).filter(|queue| !queue.events.is_empty());
             let worker = queue.and_then(|queue| queue.worker);
             let position = self.done.position(id);
-            let progress = Progress { queue: id, position, worker, is_passed_on: false };
+            let level = self.done.level(id);
+            let progress = Progress { queue: id, position, worker, is_passed_on: false, level };
             self.outputs.push_back(Output::Send(*member, Message::Progress(progress)));
         }
     }
 
     /// Marks a queue as done up to a position, and drops the events up to there.
     fn advance(&mut self, id: QueueId, to: Position) {
-        let has_moved = self.done.advance(self.now, id, to);
+        let waiting = self.queues.get(&id).and_then(|queue| queue.events.get(&to));
+        self.advance_with_level(id, to, waiting.map(|waiting| waiting.event.body.level));
+    }
+
+    fn advance_with_level(&mut self, id: QueueId, to: Position, level: Option<Level>) {
+        let has_moved = self.done.advance(self.now, id, to, level);
         if has_moved {
             self.outputs.push_back(Output::Done(id, to));
             self.unpark(id);

@@ -2,6 +2,7 @@
 
 mod beliefs;
 mod corrections;
+mod counted_changes;
 mod cut_off;
 mod days;
 mod direct_probe;

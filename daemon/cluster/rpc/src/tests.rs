@@ -127,6 +127,7 @@ fn event() -> Event {
         insertions: Insertions::default(),
         key_with_rule: None,
         default_id: None,
+        count_interval: None,
         source: Source::for_node(None, "t", "alert2"),
         position: position(),
     };
@@ -140,6 +141,7 @@ fn frame() -> Frame {
         position: position(),
         worker: Some(member(1)),
         is_passed_on: false,
+        level: None,
     };
     let offer = Offer { event: event().into(), handler: "h".into(), is_sending: true };
     let messages = vec![Message::Progress(progress), Message::Offer(offer)];

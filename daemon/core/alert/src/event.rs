@@ -125,6 +125,10 @@ pub struct Body {
     /// Set by a node that keeps the default ID, so that its member can choose the key.
     #[serde(skip)]
     pub default_id: Option<Arc<DefaultId>>,
+    /// Set for a change of level that comes from a count by the clock: the interval of that count.
+    /// Another member may have raised the same change this much earlier.
+    #[serde(skip)]
+    pub count_interval: Option<Duration>,
 }
 
 /// The data that caused an event.
@@ -271,6 +275,7 @@ impl Event {
             insertions,
             key_with_rule: None,
             default_id: None,
+            count_interval: None,
         };
         Self { hops, version, level_since, ..Self::new(topic, Arc::new(body.with_key(key))) }
     }

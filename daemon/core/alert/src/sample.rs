@@ -58,6 +58,7 @@ impl Body {
             insertions: Insertions::default(),
             key_with_rule: None,
             default_id: None,
+            count_interval: None,
         }
     }
 }
@@ -93,6 +94,7 @@ pub fn body() -> Body {
         insertions: Insertions::default(),
         key_with_rule: None,
         default_id: None,
+        count_interval: None,
     }
 }
 

@@ -167,7 +167,8 @@ impl Subject {
 
     fn hear(&mut self, at: i64, worker: Option<usize>, is_passed_on: bool) {
         let worker = worker.map(member);
-        let progress = Progress { queue: queue(), position: position(at), worker, is_passed_on };
+        let progress =
+            Progress { queue: queue(), position: position(at), worker, is_passed_on, level: None };
         self.dedup.handle_progress(self.now, progress, &self.up);
     }
 

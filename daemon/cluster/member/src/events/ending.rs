@@ -112,6 +112,7 @@ impl Events {
             insertions: Insertions::default(),
             key_with_rule: None,
             default_id: None,
+            count_interval: None,
         };
         body.with_key(alert.key_in_topic()).ended(reason)
     }

@@ -147,7 +147,7 @@ impl Events {
     }
 
     /// True if an edit of its task has given the alert of an event another queue.
-    fn is_from_former_version(&self, event: &Event) -> bool {
+    pub(super) fn is_from_former_version(&self, event: &Event) -> bool {
         let state = self.states.topics().alert(&event.topic, event.body.key());
         state.is_some_and(|state| state.origin.version != event.version)
             || self.firing_topics(event).iter().any(|topic| *topic != event.topic)

@@ -103,6 +103,10 @@ impl Events {
     /// already done, after a restart or when data is written again. Only in a cluster does that
     /// mean that another member has sent it.
     fn place(&self, event: &mut Event) {
+        if let Some(position) = self.position_of_same_change(event) {
+            Arc::make_mut(&mut event.body).position = position;
+            return;
+        }
         let last = self.last_position(event);
         let mut position = event.body.position.in_round(last, self.now.wall);
         if position <= last {
@@ -117,6 +121,27 @@ impl Events {
         if position != event.body.position {
             Arc::make_mut(&mut event.body).position = position;
         }
+    }
+
+    /// The position at which another member has raised this change of level, one count earlier.
+    /// Members disagree about that if a write, or the start of the task, falls on both sides of
+    /// the end of an interval.
+    fn position_of_same_change(&self, event: &Event) -> Option<Position> {
+        let Body { level, position, count_interval, .. } = *event.body;
+        let interval = count_interval.filter(|_| !self.order.is_only_sender())?;
+        let last = self.last_position(event);
+        if !(position.time.minus(interval)..position.time).contains(&last.time) {
+            return None;
+        }
+        let state = self.states.version(&event.topic, event.body.key());
+        let has_level = match state.filter(|state| state.position == last) {
+            // A state of a former version of the task isn't in this event's queues.
+            Some(state) => state.level == level && !self.is_from_former_version(event),
+            None => self.queues_of(event).any(|queue| {
+                self.dedup.done(queue) == last && self.dedup.done_level(queue) == Some(level)
+            }),
+        };
+        has_level.then_some(last)
     }
 
     /// The latest position of an event's id that is stored or done.

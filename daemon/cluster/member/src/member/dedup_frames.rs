@@ -154,6 +154,7 @@ mod tests {
             position: Position::FIRST,
             worker: None,
             is_passed_on: false,
+            level: None,
         })
     }
 

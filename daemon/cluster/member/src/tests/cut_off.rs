@@ -63,7 +63,7 @@ fn done_until(at: i64) -> Message {
     let newest = event("cpu", "a", at);
     let queue = QueueId::new(&newest, "h");
     let position = newest.body.position;
-    Message::Progress(Progress { queue, position, worker: None, is_passed_on: false })
+    Message::Progress(Progress { queue, position, worker: None, is_passed_on: false, level: None })
 }
 
 fn slow_down(world: &mut World, n: usize) {

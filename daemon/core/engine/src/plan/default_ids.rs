@@ -28,7 +28,10 @@ impl Plan {
     }
 
     /// The node, and the nodes before each `|` that leads to it.
-    fn ancestors<'a>(&'a self, node: &'a PlannedNode) -> impl Iterator<Item = &'a PlannedNode> {
+    pub(super) fn ancestors<'a>(
+        &'a self,
+        node: &'a PlannedNode,
+    ) -> impl Iterator<Item = &'a PlannedNode> {
         std::iter::successors(Some(node), |node| Some(&self.nodes[*node.inputs.first()?]))
     }
 

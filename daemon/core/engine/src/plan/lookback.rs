@@ -61,6 +61,12 @@ impl Plan {
         lookbacks
     }
 
+    /// The interval of the `stats` node that a node gets its data from.
+    pub(crate) fn count_interval(&self, name: &str) -> Option<Duration> {
+        let mut ancestors = self.ancestors(self.node_named(name)?);
+        ancestors.find(|node| node.kind.label == "stats")?.definition.interval()
+    }
+
     /// The longest time in the script for which data matters, or that lies between two results.
     pub fn longest_span(&self) -> Duration {
         let lookbacks = self.lookbacks().into_iter().filter(|lookback| lookback.0 < i64::MAX);

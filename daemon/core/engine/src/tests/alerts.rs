@@ -387,6 +387,30 @@ fn texts_are_rendered_over_the_event() {
 }
 
 #[test]
+fn only_a_change_in_a_count_by_the_clock_carries_its_interval() {
+    let second = |n: i64| Time(n * 1_000_000_000);
+    for (nodes, expect) in [
+        ("|alert().crit(lambda: TRUE)", None),
+        ("|stats(2s)|alert().crit(lambda: TRUE)", Some(Duration::from_secs(2))),
+        ("|deadman(5.0, 2s)", Some(Duration::from_secs(2))),
+    ] {
+        let script = format!("stream|from(){nodes}.topic('x')");
+        let mut bench = Bench::start(&script, &settings()).expect("starts");
+        let mut intervals = Vec::new();
+        for now in (0..10).map(second) {
+            bench.task.handle_points(now, &[point(&format!("m v=1 {}", now.0))], &super::Nowhere);
+            bench.task.handle_timeout(now, &super::Nowhere);
+            while let Some(effect) = bench.task.poll_effect() {
+                if let Effect::Raise { body, .. } = effect {
+                    intervals.push(body.count_interval);
+                }
+            }
+        }
+        assert_eq!(intervals[..2], [expect, None], "{nodes}");
+    }
+}
+
+#[test]
 fn the_default_details_are_what_their_template_gives() {
     let alert = "stream|from().groupBy('k')|alert().crit(lambda: TRUE).topic('x')";
     let details = |more: &str| {

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use alert::{DefaultId, EventState, HandlerSpec, Level, Position, Positions, ServerInfo, Source};
-use model::{Batch, Str, Tags, Time};
+use model::{Batch, Duration, Str, Tags, Time};
 
 use super::former_ids::FormerIds;
 use super::refresh::LastText;
@@ -48,6 +48,8 @@ pub(in crate::node::alert) struct Evaluator {
     pub(super) source: Source,
     /// `None` if the node has its own ID, or is a `deadman`.
     pub(super) default_id: Option<Arc<DefaultId>>,
+    /// The interval of the `stats` node that feeds this one, if there is one.
+    pub(super) count_interval: Option<Duration>,
     pub(super) handlers: Box<[HandlerSpec]>,
     pub(super) inhibitors: Inhibitors,
     /// See [`former_ids`](super::former_ids).
@@ -103,6 +105,7 @@ impl Evaluator {
             alert,
             source,
             default_id: start.plan.default_id(&settings.task_id, start.name).map(Arc::new),
+            count_interval: start.plan.count_interval(start.name),
             handlers: handlers.into(),
             inhibitors: settings.inhibitors.clone(),
             former_ids: FormerIds::default(),

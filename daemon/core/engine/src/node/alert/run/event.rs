@@ -98,6 +98,7 @@ impl Evaluator {
             insertions,
             key_with_rule: None,
             default_id: self.default_id.clone(),
+            count_interval: None,
         };
         (body, errors)
     }

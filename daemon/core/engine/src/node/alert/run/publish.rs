@@ -85,7 +85,9 @@ impl Evaluator {
         }
         let body = self.body(state, duration, subject, out);
         let quiet = self.is_inhibited(state);
-        Some(self.fire(state, Body { quiet, ..body }, inhibited_at, subject.point, out))
+        let count_interval = self.count_interval.filter(|_| level != published);
+        let body = Body { quiet, count_interval, ..body };
+        Some(self.fire(state, body, inhibited_at, subject.point, out))
     }
 
     /// Raises an event. An inhibited (`quiet`) one reaches only the history.
