@@ -51,7 +51,7 @@ pub struct Verdict {
     is_full: bool,
 }
 
-/// From the least to the most noteworthy. `docs/explain-reference.md` describes each.
+/// From the least to the most noteworthy. `docs/explain.md` describes each.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Cause {

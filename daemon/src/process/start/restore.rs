@@ -17,8 +17,7 @@ use platform::system::clock;
 use rpc::{Call, ClusterState, Header, Reply, Request};
 
 /// The context of an error in a row or a journal record. The error says which of them it is.
-const UNREADABLE: &str =
-    "the data directory is damaged; see docs/operations-reference.md#corrupt-files";
+const UNREADABLE: &str = "the data directory is damaged; see docs/backups.md#corrupt-files";
 
 /// A member that is ready to run.
 pub(super) struct Restored {

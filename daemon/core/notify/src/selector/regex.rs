@@ -257,7 +257,7 @@ mod tests {
         }
     }
 
-    /// `docs/silences-reference.md` lists these.
+    /// `docs/silences.md` lists these.
     #[test]
     fn some_of_gos_syntax_is_refused() {
         for source in [r"\Qa.b\E", r"\101", "a{"] {

@@ -1967,7 +1967,7 @@ components:
 
     Explanation:
       type: object
-      description: '`docs/explain-reference.md` lists all causes.'
+      description: '`docs/explain.md` lists all causes.'
       required: [task, cause, answer, details, series, notes, waits-for]
       properties:
         task: {type: string}
