@@ -8,6 +8,7 @@ use model::Str;
 use super::RECOVERY;
 use super::case::{Case, Deviation};
 use crate::observed::{EventName, Observed, ObservedEvent};
+use crate::rules::DEADMAN_INTERVAL;
 
 /// Call this once all events have had time to arrive.
 pub(super) fn cases(observed: &Observed) -> Vec<Case> {
@@ -57,7 +58,11 @@ fn lost(observed: &Observed, name: &EventName, event: &ObservedEvent) -> Option<
             let is_same_change = other.level == name.level
                 && seen.raised.is_some_and(|(at, _)| name.time() <= at)
                 && other.time() + RECOVERY < name.time();
-            other >= name || seen.raised > event.raised || is_same_change
+            // Members may find one change of a `deadman` in consecutive counts.
+            let is_previous_count = name.is_deadman()
+                && other.level == name.level
+                && other.time() + DEADMAN_INTERVAL == name.time();
+            other >= name || seen.raised > event.raised || is_same_change || is_previous_count
         })
     };
     let is_done = |handler| has_got(handler) || is_no_news(observed, name, handler, stored);
