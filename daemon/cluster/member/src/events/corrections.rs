@@ -110,8 +110,9 @@ impl Events {
         self.corrections.await_sync(self.now.elapsed, held)
     }
 
-    /// True if the state belongs to another alert with the same id, if the alert was ended or
-    /// deleted on purpose, or if its topic may have no room for it.
+    /// True if the state belongs to another alert with the same id, if the alert was ended on
+    /// purpose, if it has had no data since its topic was deleted, or if its topic may have no room
+    /// for it.
     fn is_meant_to_differ(&self, event: &Event, deleted: Option<Time>) -> bool {
         let began = Some(event.body.time.minus(event.body.duration));
         let topics = self.states.topics();
@@ -128,7 +129,7 @@ impl Events {
                 false
             }
             Some(state) => self.has_other_origin(&state.origin, event) || began <= ended_at(&state),
-            None => began <= deleted || topics.overflowed() > 0,
+            None => Some(event.body.time) <= deleted || topics.overflowed() > 0,
         }
     }
 

@@ -180,13 +180,20 @@ fn an_alert_that_was_ended_stays_ok() {
 }
 
 #[test]
-fn an_alert_whose_topic_was_deleted_stays_ok() {
+fn an_alert_whose_topic_was_deleted_returns_only_with_newer_data() {
     let mut world = cluster();
     raise(&mut world, &ALL, &alert(1, Critical));
     world.command(0, Command::DeleteTopic { topic: "cpu".into() }).unwrap();
     world.run(SECOND);
     correct_on_all(&mut world, &alert(2, Critical));
     assert_eq!(sent(&mut world), [Critical]);
+
+    let now = world.now().wall.0;
+    let mut still_firing = alert(now, Critical);
+    Arc::make_mut(&mut still_firing.body).duration = model::Duration(now - 1);
+    correct_on_all(&mut world, &still_firing);
+    assert_eq!(sent(&mut world), [Critical, Critical]);
+    world.assert_agreement();
 }
 
 #[test]

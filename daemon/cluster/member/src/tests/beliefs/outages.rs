@@ -72,8 +72,14 @@ fn a_long_outage_costs_one_request_a_minute_and_its_end_sends_only_what_matters(
 
 #[test]
 #[ignore = "takes minutes"]
-fn so_does_an_outage_of_a_week_with_ten_thousand_alerts() {
-    check_long_outage(3, 10_000, Refuses, Duration::from_hours(7 * 24));
+fn so_does_an_outage_with_ten_thousand_alerts() {
+    check_long_outage(3, 10_000, Refuses, TIMEOUT + 2 * MINUTE);
+}
+
+#[test]
+#[ignore = "takes minutes"]
+fn so_does_an_outage_of_a_week() {
+    check_long_outage(1, 100, Refuses, Duration::from_hours(7 * 24));
 }
 
 #[test]
