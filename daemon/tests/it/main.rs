@@ -21,6 +21,7 @@ mod forward_writes;
 mod history;
 mod http_client;
 mod influxdb;
+mod influxdb_cloud;
 mod influxdb_versions;
 mod join;
 mod limits;

@@ -301,12 +301,12 @@ async fn drop_named(
 ) -> Result<(), influx::Error> {
     let client = influx::Client::new(settings)?;
     // Later versions have no subscriptions, and refuse the statements.
-    if client.ping().await? != Version::One {
+    if client.version().await? != Version::One {
         return Ok(());
     }
     let all = match list(&client).await {
         // Members have the same login, so they poll.
-        Err(error) if error.needs_admin() => return Ok(()),
+        Err(error) if error.is_unavailable_statement() => return Ok(()),
         result => result?,
     };
     for subscription in all.iter().filter(|subscription| names.contains(&subscription.name)) {

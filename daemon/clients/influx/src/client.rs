@@ -6,20 +6,22 @@ use std::io::Write as _;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use connect::response::{LARGEST, MemoryReservation, error_text, head, read};
+use connect::response::{LARGEST, MemoryReservation, head, read};
 use connect::{Guard, Tls, TlsError, http_client_builder};
 use reqwest::{RequestBuilder, Response};
 use serde::Deserialize;
 use serde_json::Value;
 
-use crate::error::Error;
+use crate::error::{Error, Refusal};
 use crate::parts::{Parts, SeriesList};
+use crate::rate_limits::RateLimits;
 
 /// Memory limit for the response to a statement other than `SELECT`, in bytes.
 const STATEMENT_MEMORY: usize = 64 << 20;
 
-/// Maximum number of bytes read from an error response.
-const ERROR_BYTES: usize = 64 << 10;
+/// Maximum number of bytes read from an error response. InfluxDB 3 lists each invalid line of a
+/// write.
+const ERROR_BYTES: usize = 4 << 20;
 
 const USER_AGENT: &str = "KapacitorInfluxDBClient";
 
@@ -104,6 +106,27 @@ pub struct Destination<'a> {
     pub precision: &'a str,
 }
 
+impl Destination<'_> {
+    /// The precision as InfluxDB 3 names it.
+    fn unit(&self) -> &str {
+        match self.precision {
+            "" | "n" | "ns" => "nanosecond",
+            "u" | "us" => "microsecond",
+            "ms" => "millisecond",
+            "s" => "second",
+            other => other,
+        }
+    }
+}
+
+/// InfluxDB 3 has no retention policies. Any but the default one is part of the database's name.
+pub(crate) fn joined_name(database: &str, policy: &str) -> String {
+    match policy {
+        "" | "autogen" | "default" => database.to_owned(),
+        _ => format!("{database}/{policy}"),
+    }
+}
+
 /// One series of a query result.
 #[derive(Clone, Debug, Default, Deserialize, PartialEq)]
 #[serde(default)]
@@ -131,6 +154,7 @@ pub struct Client {
     settings: Settings,
     /// The index of the URL that responded last.
     current: AtomicUsize,
+    rate_limits: RateLimits,
 }
 
 impl Client {
@@ -147,7 +171,12 @@ impl Client {
         let http = http_client_builder(&settings.tls, USER_AGENT, &settings.guard)?.timeout(limit);
         // Compressing responses costs both sides more than it saves on the network.
         let http = http.no_gzip().build().map_err(TlsError::from)?;
-        Ok(Self { http, settings, current: AtomicUsize::new(0) })
+        Ok(Self {
+            http,
+            settings,
+            current: AtomicUsize::new(0),
+            rate_limits: RateLimits::default(),
+        })
     }
 
     /// Returns the version of the first server that responds.
@@ -160,6 +189,17 @@ impl Client {
         let version =
             response.headers().get("x-influxdb-version").and_then(|value| value.to_str().ok());
         Ok(Version::parse(version.unwrap_or_default()))
+    }
+
+    /// Like [`Self::ping`], but a server that doesn't allow pings counts as one that doesn't say.
+    ///
+    /// # Errors
+    /// Only the [errors of any request](Self#errors).
+    pub async fn version(&self) -> Result<Version, Error> {
+        match self.ping().await {
+            Err(Error::Refused { status: 403..=405, .. }) => Ok(Version::One),
+            result => result,
+        }
     }
 
     /// Runs one or more statements and returns the series of all results, in order. A long series
@@ -271,15 +311,27 @@ impl Client {
             packed.write_all(lines).expect("writing to memory");
             packed.finish().expect("writing to memory")
         });
-        let write = |url: &str| {
-            let request = self.http.post(format!("{url}/write")).query(&query);
+        let write = |url: &str, path: &str, query: &[(&str, &str)]| {
+            let request = self.http.post(format!("{url}{path}")).query(query);
             let request = request.header("Content-Type", "application/octet-stream");
             match &packed {
                 Some(packed) => request.header("Content-Encoding", "gzip").body(packed.clone()),
                 None => request.body(lines.to_vec()),
             }
         };
-        self.send(write).await.map(drop)
+        let refusal = match self.send(|url| write(url, "/write", &query)).await {
+            Err(error @ Error::Refused { reason: Refusal::InvalidLine, .. }) => error,
+            result => return result.map(drop),
+        };
+
+        // InfluxDB 3 keeps the valid lines only on its own route.
+        let database = joined_name(to.database, to.retention_policy);
+        let query = [("db", &*database), ("precision", to.unit()), ("accept_partial", "true")];
+        match self.send(|url| write(url, "/api/v3/write_lp", &query)).await {
+            // A proxy or the kind of login may not allow that route.
+            Err(Error::Refused { status: 401..=405, .. }) => Err(refusal),
+            result => result.map(drop),
+        }
     }
 
     /// Tries each server at most once. `request` builds the request from a base URL.
@@ -310,12 +362,22 @@ impl Client {
             }
         };
         let (client, request) = request.build_split();
-        let sent = async { connect::send(&client, request?).await };
-        let response = sent.await.map_err(|error| Error::Unreachable {
+        let unreachable = |error: reqwest::Error| Error::Unreachable {
             url: without_login(url),
             source: error.without_url(),
-        })?;
-        if response.status().is_success() { Ok(response) } else { Err(refused(response).await) }
+        };
+        let request = request.map_err(unreachable)?;
+        let route = request.url().path().to_owned();
+        self.rate_limits.check(&route)?;
+
+        let mut response = connect::send(&client, request).await.map_err(unreachable)?;
+        if response.status().is_success() {
+            return Ok(response);
+        }
+        let body = head(&mut response, ERROR_BYTES).await;
+        let error = Error::from_response(response.status(), &body);
+        self.rate_limits.note(route, response.headers(), &error);
+        Err(error)
     }
 }
 
@@ -329,43 +391,5 @@ fn without_login(url: &str) -> String {
     }
 }
 
-async fn refused(mut response: Response) -> Error {
-    let status = response.status();
-    let body = head(&mut response, ERROR_BYTES).await;
-    let json: Value = serde_json::from_slice(&body).unwrap_or_default();
-    // InfluxDB 2 uses `message`.
-    let text = json["error"].as_str().or(json["message"].as_str());
-    let text = text.map_or_else(|| error_text(status, &body), str::to_owned);
-    Error::refused(status.as_u16(), text)
-}
-
 #[cfg(test)]
-mod tests {
-    use axum::Router;
-    use axum::http::{HeaderMap, StatusCode};
-
-    use super::*;
-
-    #[test]
-    fn an_address_is_shown_without_its_login() {
-        assert_eq!(without_login("http://u:p@host:8086"), "http://host:8086");
-        assert_eq!(without_login("http://host:8086"), "http://host:8086");
-    }
-
-    #[tokio::test]
-    async fn a_token_is_sent_without_the_whitespace_around_it() {
-        let respond = async |headers: HeaderMap| match headers["authorization"].as_bytes() {
-            b"Token secret" => StatusCode::NO_CONTENT,
-            _ => StatusCode::UNAUTHORIZED,
-        };
-        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.expect("a free port");
-        let url = format!("http://{}", listener.local_addr().expect("bound"));
-        tokio::spawn(axum::serve(listener, Router::new().fallback(respond)).into_future());
-
-        for token in ["secret", "secret\n", " secret\r\n"] {
-            let login = Login::Token(token.into());
-            let settings = Settings { urls: vec![url.clone()], login, ..Settings::default() };
-            Client::new(settings).expect("valid settings").ping().await.expect(token);
-        }
-    }
-}
+mod tests;

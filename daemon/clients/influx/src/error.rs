@@ -3,9 +3,11 @@
 
 use std::str::Utf8Error;
 
-use connect::response::ReadError;
+use connect::response::{ReadError, error_text};
 use connect::{TlsError, causes};
 use model::Time;
+use reqwest::StatusCode;
+use serde_json::Value;
 
 /// A failed request, or invalid settings. URLs have no credentials.
 #[derive(Debug, thiserror::Error)]
@@ -62,6 +64,27 @@ impl Error {
         Self::Refused { status, reason, text }
     }
 
+    /// For the body of a response with an error status.
+    pub(crate) fn from_response(status: StatusCode, body: &[u8]) -> Self {
+        let json: Value = serde_json::from_slice(body).unwrap_or_default();
+        // InfluxDB 2 uses `message`.
+        let text = json["error"].as_str().or(json["message"].as_str());
+        let text = text.map_or_else(|| error_text(status, body), str::to_owned);
+
+        // InfluxDB 3 describes the invalid lines of a write separately.
+        let (reason, first) = match &json["data"] {
+            Value::Array(lines) => {
+                (Refusal::PartialWrite { dropped: Some(lines.len() as u64) }, &json["data"][0])
+            }
+            line => (Refusal::InvalidLine, line),
+        };
+        let status = status.as_u16();
+        match first["error_message"].as_str() {
+            Some(cause) => Self::Refused { status, reason, text: format!("{text}: {cause}") },
+            None => Self::refused(status, text),
+        }
+    }
+
     /// True if a retry may succeed: the server is down or overloaded, or it rejects credentials
     /// that an admin can still fix.
     pub fn is_transient(&self) -> bool {
@@ -92,9 +115,10 @@ impl Error {
         matches!(self, Self::Refused { status: 401, .. })
     }
 
-    /// True if InfluxDB 1 accepts the login, but reserves the statement for admins.
-    pub fn needs_admin(&self) -> bool {
-        matches!(self, Self::Refused { reason: Refusal::NotAdmin, .. })
+    /// True if the login is accepted, but the statement is reserved for admins or unknown to this
+    /// edition of InfluxDB.
+    pub fn is_unavailable_statement(&self) -> bool {
+        matches!(self, Self::Refused { reason: Refusal::NotAdmin | Refusal::NotImplemented, .. })
     }
 
     /// True if InfluxDB did not answer in time.
@@ -128,6 +152,8 @@ pub enum Refusal {
     PartialWrite {
         dropped: Option<u64>,
     },
+    /// InfluxDB 3 has written nothing, because one line is invalid.
+    InvalidLine,
     /// A statement or a line cannot be parsed.
     Syntax,
     /// InfluxDB 2 or 3 lacks this part of InfluxQL.
@@ -162,6 +188,8 @@ impl Refusal {
             ("unable to parse", Self::Syntax),
             ("error parsing query", Self::Syntax),
             ("not implemented", Self::NotImplemented),
+            ("invalid SHOW statement", Self::NotImplemented),
+            ("must specify a 'db' parameter", Self::NotImplemented),
             ("Query would scan", Self::TooMuchData),
             ("Query would exceed file limit", Self::TooMuchData),
             ("Query would process more than", Self::TooMuchData),
@@ -213,6 +241,8 @@ mod tests {
             // InfluxDB 3.
             ("Database x not found", Refusal::DatabaseNotFound),
             ("This feature is not implemented: SLIMIT or SOFFSET", Refusal::NotImplemented),
+            ("error in InfluxQL statement: invalid SHOW statement", Refusal::NotImplemented),
+            ("must specify a 'db' parameter, or provide the database", Refusal::NotImplemented),
             ("External error: Query would scan 432 Parquet files", Refusal::TooMuchData),
             ("Query would exceed file limit of 432 parquet files", Refusal::TooMuchData),
             ("Query would process more than 9 partitions", Refusal::TooMuchData),

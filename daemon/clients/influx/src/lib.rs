@@ -9,6 +9,7 @@ mod client;
 mod error;
 mod parts;
 mod quote;
+mod rate_limits;
 pub mod stored_points;
 pub mod subscription_plan;
 

@@ -24,7 +24,8 @@ pub fn measurement(name: &str) -> String {
 
 /// The condition that a tag has this value, or `None` if InfluxQL cannot name the tag.
 pub fn tag_equals(tag: &str, value: &str) -> Option<String> {
-    let test = if can_quote(value) {
+    // InfluxDB 3 cannot parse a string that contains a double quote.
+    let test = if can_quote(value) && !value.contains('"') {
         format!("= {}", literal(value))
     } else {
         format!("=~ {}", pattern(value))
@@ -70,6 +71,7 @@ mod tests {
             ("a\\", r"= 'a\\'"),
             ("\t;", r"=~ /^\x{9}\x{3b}$/"),
             ("a/b\r", r"=~ /^a\x{2f}b\x{d}$/"),
+            ("19\"a", r"=~ /^19\x{22}a$/"),
             ("\0", r"=~ /^\x{0}$/"),
             ("a\u{fffd}", r"=~ /^a[\x{fffd}\x{100000}-\x{10ffff}]$/"),
         ] {

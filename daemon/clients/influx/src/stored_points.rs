@@ -14,8 +14,8 @@ mod shared_queries;
 #[cfg(test)]
 mod tests;
 
-use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
+use std::collections::{BTreeMap, VecDeque};
 use std::ops::Range;
 use std::slice;
 use std::sync::Arc;
@@ -132,12 +132,19 @@ pub async fn read_each(
     limit: usize,
     points: &mut Vec<Arc<Point>>,
 ) -> Result<(), String> {
-    for from in shared_queries::plan(all, integers) {
-        read_together(&from, client, extent, integers, limit, points).await?;
+    let mut queries = VecDeque::from(shared_queries::plan(all, integers));
+    while let Some(from) = queries.pop_front() {
+        let first = points.len();
+        if let Some(split) = read_together(&from, client, extent, integers, limit, points).await? {
+            points.truncate(first);
+            queries.extend(split);
+        }
     }
     Ok(())
 }
 
+/// Returns other queries to make instead, if the result shows that these measurements can't share
+/// one.
 async fn read_together(
     from: &[Measurements],
     client: &Client,
@@ -145,9 +152,10 @@ async fn read_together(
     integers: &IntegerFields,
     limit: usize,
     points: &mut Vec<Arc<Point>>,
-) -> Result<(), String> {
+) -> Result<Option<[Vec<Measurements>; 2]>, String> {
     let mut select = Select::new("*", from, extent.times);
     select.condition = condition(extent.series);
+    select.is_condition_optional = true;
     select.layout = Layout::BySeries;
     select.only_latest = extent.only_latest;
 
@@ -160,6 +168,11 @@ async fn read_together(
     while points.len() <= limit
         && let Some((chunk, _memory)) = within(CHUNK_LIMIT, select.next(client)).await?
     {
+        if let Some(split) =
+            chunk.iter().find_map(|series| shared_queries::split(from, integers, series))
+        {
+            return Ok(Some(split));
+        }
         // A field may have been created since the types were listed.
         if relisted.is_none() && chunk.iter().any(|series| integers.lacks_type_in(series)) {
             relisted = Some(within(QUICK_LIMIT, field_keys_of_each(from, client)).await?);
@@ -195,7 +208,7 @@ async fn read_together(
             a.name.cmp(&b.name).then_with(by_tags).then(a.time.cmp(&b.time))
         });
     }
-    Ok(())
+    Ok(None)
 }
 
 /// Stored series that differ only in bytes that are not UTF-8 are one series to us.

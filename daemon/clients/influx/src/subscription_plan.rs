@@ -276,7 +276,7 @@ fn parse_writer_stats(series: &Series) -> Option<WriterStats> {
 /// All subscriptions on the server, including those of other programs.
 ///
 /// # Errors
-/// The error of the query. [`Error::needs_admin`] is true of it if the login may not list
+/// The error of the query. [`Error::is_unavailable_statement`] is true of it if the login may not list
 /// subscriptions.
 pub async fn list(client: &Client) -> Result<Vec<Subscription>, Error> {
     Ok(parse(&client.query("", "SHOW SUBSCRIPTIONS").await?))

@@ -43,7 +43,8 @@ impl InfluxDb {
         }
         let Dbrp { db: database, rp: policy } = &*DBRP;
         let measurements = self.series.keys().map(|(name, ..)| name.to_string()).collect();
-        let contents = Contents { policies: [policy.to_string()].into(), measurements };
+        let contents =
+            Contents { policies: [policy.to_string()].into(), default_policy: None, measurements };
         [(database.to_string(), contents)].into()
     }
 

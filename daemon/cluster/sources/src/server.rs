@@ -34,6 +34,7 @@ pub type Catalog = BTreeMap<String, Contents>;
 #[derive(Clone, Debug, Default)]
 pub struct Contents {
     pub policies: BTreeSet<String>,
+    pub default_policy: Option<String>,
     pub measurements: BTreeSet<String>,
 }
 

@@ -95,7 +95,11 @@ fn a_new_measurement_has_time_to_be_listed_before_its_database_counts_as_not_sto
     let mut sources = sources(&["main"]);
     let mut log = WriteLog::new(1);
     sources.set_subscribed("main", [].into());
-    let contents = Contents { policies: ["r".into()].into(), measurements: ["old".into()].into() };
+    let contents = Contents {
+        policies: ["r".into()].into(),
+        default_policy: None,
+        measurements: ["old".into()].into(),
+    };
     for (second, name, is_stored) in [
         (1, "old", true),
         (2, "old", true),

@@ -7,6 +7,7 @@ use model::Dbrp;
 use serde_json::Value as Json;
 
 use super::{Measurements, Server};
+use crate::client::joined_name;
 use crate::{Error, Refusal, Series, ident};
 
 /// The type of each field of each measurement. JSON does not tell the integer 1 from 1.0.
@@ -75,6 +76,12 @@ impl IntegerFields {
         columns.any(|(column, name)| !is_listed(name) && has_number(column))
     }
 
+    /// True if this measurement has this field.
+    pub(super) fn has_field_in(&self, measurement: &Measurements, field: &str) -> bool {
+        let fields = measurement.name.as_ref().and_then(|name| self.0.get(&**name));
+        fields.is_some_and(|fields| fields.contains_key(field))
+    }
+
     /// True if one of the measurements has this field, of any type.
     pub fn has_field(&self, name: &str) -> bool {
         self.0.values().any(|fields| fields.contains_key(name))
@@ -139,8 +146,8 @@ async fn keys(
     };
 
     // InfluxDB 3 refuses a retention policy here. It is part of the name of the database.
-    let is_default = matches!(&**policy, "autogen" | "default");
-    let joined = if is_default { database.to_string() } else { format!("{database}/{policy}") };
+    let joined = joined_name(database, policy);
+    let is_default = joined == **database;
     match error {
         Error::Refused { reason: Refusal::NotImplemented, .. } => {
             show_keys(server, kind, &joined, &names).await

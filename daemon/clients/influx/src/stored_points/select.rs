@@ -22,6 +22,8 @@ pub(super) struct Select {
     head: String,
     /// A further condition in InfluxQL.
     pub(super) condition: Option<String>,
+    /// True if the condition only saves work, and is left out if InfluxDB refuses it.
+    pub(super) is_condition_optional: bool,
     pub(super) layout: Layout,
     /// Asks each slice only for its newest rows, and begins with the newest slice.
     pub(super) only_latest: bool,
@@ -42,6 +44,7 @@ impl Select {
         Self {
             head: format!("SELECT {fields} FROM {from}"),
             condition: None,
+            is_condition_optional: false,
             layout: Layout::ByTime,
             only_latest: false,
             slices: vec![times.clone()],
@@ -82,6 +85,14 @@ impl Select {
                         return Err(Error::TooDense { time: slice.start, text });
                     }
                     self.halve(slice);
+                }
+                Err(error @ Error::Refused { reason: Refusal::Syntax | Refusal::Other, .. })
+                    if self.is_condition_optional
+                        && self.condition.is_some()
+                        && !error.is_transient() =>
+                {
+                    self.condition = None;
+                    self.slices.push(slice);
                 }
                 first_chunk => return first_chunk,
             }

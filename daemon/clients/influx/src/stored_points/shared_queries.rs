@@ -1,13 +1,15 @@
 //! Decides which measurements share a query.
 //!
 //! InfluxDB gives each field name one type for the whole query. It returns null for the values of
-//! other types, or rounds them, and leaves out the rows that have nothing else. A name that is a tag
-//! in one measurement and a field in another does no harm, because tags are read by `GROUP BY`.
+//! other types, or rounds them, and leaves out the rows that have nothing else. InfluxDB 3
+//! also renames a field if another measurement in the query has a tag of that name. Listing the tags
+//! would cost every poll a query, so such a query is [`split`] once its result shows that.
 
 use std::collections::BTreeMap;
 
 use super::keys::{FieldType, FieldTypes};
 use super::{IntegerFields, Measurements};
+use crate::Series;
 
 /// Each series of a result lists the tags of all measurements in the query.
 const MAX_MEASUREMENTS: usize = 100;
@@ -44,6 +46,23 @@ pub(super) fn plan(all: &[Measurements], known: &IntegerFields) -> Vec<Vec<Measu
         queries[at].add(measurement, fields);
     }
     queries.into_iter().map(|query| query.measurements).chain(alone).collect()
+}
+
+/// Divides the measurements of a query, if a series of its result has a tag instead of a field that
+/// some of them have. Neither part is empty.
+pub(super) fn split(
+    from: &[Measurements],
+    known: &IntegerFields,
+    series: &Series,
+) -> Option<[Vec<Measurements>; 2]> {
+    let is_own = |source: &&Measurements| source.name.as_deref() == Some(&*series.name);
+    let own = from.iter().find(is_own)?;
+    let is_renamed =
+        |name: &&String| known.has_field_in(own, name) && !series.columns.contains(name);
+    let field = series.tags.keys().find(is_renamed)?;
+    let (with, without): (Vec<_>, Vec<_>) =
+        from.iter().cloned().partition(|source| known.has_field_in(source, field));
+    (!without.is_empty()).then_some([with, without])
 }
 
 impl<'a> Query<'a> {

@@ -156,6 +156,59 @@ async fn probes_and_counts_see_measurements_whose_types_conflict() {
     assert_eq!(source(None).count(&client, &TIMES).await, Ok(2));
 }
 
+#[tokio::test]
+async fn a_field_keeps_its_name_if_another_measurement_has_such_a_tag() {
+    let client = serve_series(|form| {
+        if form.contains("SHOW") {
+            return json!([
+                {"name": "http", "values": [["n", "float"]]},
+                {"name": "job", "values": [["status", "float"]]},
+            ]);
+        }
+        let series = |name: &str, tags: Json, field: &str| json!({"name": name, "tags": tags, "columns": ["time", field], "values": [[1, 7]]});
+        let http = series("http", json!({"status": "200"}), "n");
+        match (form.contains("http"), form.contains("job")) {
+            (true, true) => json!([http, series("job", json!({"status": ""}), "status_1")]),
+            (true, false) => json!([http]),
+            (false, _) => json!([series("job", json!({}), "status")]),
+        }
+    });
+    let client = client.await;
+    let all = Measurements { name: None, ..measurement() };
+    let known = all.integer_fields(&client).await.expect("listed");
+    let extent = Extent { times: &TIMES, series: &[], only_latest: false };
+    let mut points = Vec::new();
+    all.read(&client, extent, &known, 9, &mut points).await.expect("it works");
+    let show = |point: &Arc<Point>| {
+        format!("{}.{}", point.name, point.fields.iter().next().expect("a field").0)
+    };
+    assert_eq!(points.iter().map(show).collect::<Vec<_>>(), ["job.status", "http.n"]);
+}
+
+#[tokio::test]
+async fn all_series_are_read_if_the_condition_on_tags_is_refused() {
+    let respond = async |form: String| {
+        let series = json!({"name": "m", "columns": ["time", "v"], "values": [[1, true]]});
+        let result = if form.contains("tag") {
+            json!({"error": "too long"})
+        } else {
+            json!({"series": [series]})
+        };
+        json!({"results": [result]}).to_string()
+    };
+    let client = connect_to(Router::new().fallback(respond)).await;
+    let series = [[(Str::from("host"), Str::from("a"))].into_iter().collect()];
+    let extent = Extent { times: &TIMES, series: &series, only_latest: false };
+    let mut points = Vec::new();
+    let known = IntegerFields::default();
+    measurement().read(&client, extent, &known, 9, &mut points).await.expect("it works");
+    assert_eq!(points.len(), 1);
+
+    let condition = Some("\"host\"::tag = 'a'".to_owned());
+    let mut filtered = InTimeOrder::new(&measurement(), &TIMES, condition, known);
+    assert!(filtered.next(&client).await.is_err(), "a caller's own condition is never left out");
+}
+
 #[test]
 fn a_series_must_have_all_tags_of_one_entry() {
     let tags = |names: &[&str]| -> Tags {

@@ -63,6 +63,13 @@ impl Sources {
         self.likeliest_for(database).into_iter().cloned().collect()
     }
 
+    /// The retention policy in which InfluxDB stores a write that names none. It's known only for
+    /// the databases that tasks read without a subscription.
+    pub fn default_policy(&self, database: &str) -> Option<&str> {
+        let server = &self.servers[self.likeliest_for(database)?];
+        server.catalog.as_ref()?.get(database)?.default_policy.as_deref()
+    }
+
     pub fn arrival(&self, now: Instant, dbrp: &Dbrp) -> Arrival {
         match self.polling(dbrp) {
             Some(_) if self.was_pushed_within(now, dbrp, PUSH_SHOWN) => Arrival::PolledAndPushed,

@@ -4,7 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use influx::{Client, Version, ident};
+use influx::stored_points::Measurements;
+use influx::{Client, Series, Version, ident};
+use model::Dbrp;
 
 use super::InfluxDbs;
 
@@ -23,6 +25,7 @@ pub type Inventory = BTreeMap<String, Database>;
 #[derive(Debug, Default)]
 pub struct Database {
     pub policies: BTreeSet<String>,
+    pub default_policy: Option<String>,
     pub measurements: BTreeSet<String>,
     /// By measurement. Only [`InfluxDbs::add_keys`] fills this in.
     pub keys: BTreeMap<String, Keys>,
@@ -36,6 +39,18 @@ pub struct Keys {
 }
 
 impl Database {
+    /// Takes a result of `SHOW RETENTION POLICIES`.
+    fn add_policies(&mut self, Series { columns, values, .. }: &Series) {
+        let default_column = columns.iter().position(|column| column == "default");
+        for row in values {
+            let Some(name) = row.first().and_then(|name| name.as_str()) else { continue };
+            self.policies.insert(name.to_owned());
+            if default_column.and_then(|at| row.get(at)?.as_bool()) == Some(true) {
+                self.default_policy = Some(name.to_owned());
+            }
+        }
+    }
+
     /// True if the measurement is known to be missing. A database without measurements is assumed
     /// to be new.
     pub fn lacks(&self, measurement: &str) -> bool {
@@ -100,7 +115,7 @@ pub(crate) async fn list(
     wanted: &BTreeSet<&str>,
     all: &mut Inventory,
 ) -> Result<(), influx::Error> {
-    let version = client.ping().await?;
+    let version = client.version().await?;
     // InfluxDB 3 reads `db.rp` from a database called `db/rp`, and `db.autogen` from `db`.
     let has_policies = version != Version::Three;
     for full_name in client.databases(version).await? {
@@ -112,14 +127,36 @@ pub(crate) async fn list(
             continue;
         }
         if has_policies {
-            database
-                .policies
-                .extend(client.names(&format!("SHOW RETENTION POLICIES ON {on}")).await?);
+            for series in client.query("", &format!("SHOW RETENTION POLICIES ON {on}")).await? {
+                database.add_policies(&series);
+            }
         } else {
             database.policies.insert(policy.to_owned());
         }
         let measurements = format!("SHOW MEASUREMENTS ON {on} LIMIT {MAX_MEASUREMENTS}");
         database.measurements.extend(client.names(&measurements).await?);
+    }
+    Ok(())
+}
+
+/// Adds those of the `wanted` databases that have points. Unlike [`list`], this needs only the right
+/// to read them.
+pub(crate) async fn look_up(
+    client: &Client,
+    wanted: impl Iterator<Item = Dbrp>,
+    all: &mut Inventory,
+) -> Result<(), influx::Error> {
+    for dbrp in wanted {
+        let source = Measurements { dbrp, name: None };
+        let fields = match source.field_keys(client).await {
+            Ok(fields) if fields.has_measurements() => fields,
+            Ok(_) | Err(influx::Error::Refused { status: 403, .. }) => continue,
+            Err(influx::Error::Refused { reason, .. }) if reason.is_not_found() => continue,
+            Err(error) => return Err(error),
+        };
+        let database = all.entry(source.dbrp.db.to_string()).or_default();
+        database.policies.insert(source.dbrp.rp.to_string());
+        database.measurements.extend(fields.measurements().map(str::to_owned));
     }
     Ok(())
 }

@@ -232,7 +232,12 @@ impl Ingest {
             "" => self.default_retention_policy.as_str(),
             given => given,
         };
-        Dbrp::new(database, policy)
+        let dbrp = Dbrp::new(database, policy);
+        // In Kapacitor 1.8, a task can read the empty retention policy.
+        if !policy.is_empty() || self.is_wanted(&dbrp.db, &dbrp.rp) {
+            return dbrp;
+        }
+        Dbrp::new(dbrp.db, self.sources.read().default_policy(database).unwrap_or("autogen"))
     }
 
     /// Ingests the points of a poll, which must be in order of time.

@@ -20,7 +20,7 @@ use tokio::time::{sleep, timeout};
 use self::database::{NewestPoints, PolledDatabase};
 use super::ingest::Ingest;
 use crate::cluster::member_handle::MemberHandle;
-use crate::influxdb::inventory::{Inventory, list};
+use crate::influxdb::inventory::{Database, Inventory, list, look_up};
 use crate::influxdb::{InfluxDbs, reply_of};
 
 /// Runs the member's [`sources::Sources`].
@@ -101,9 +101,23 @@ impl SourcesDriver {
 
     async fn survey(&self, server: &str, wanted: &BTreeSet<Str>) -> Result<Catalog, SurveyError> {
         let client = self.client(server).ok_or(SurveyError::Other)?;
-        let wanted = wanted.iter().map(|database| &**database).collect();
+        let names = wanted.iter().map(|database| &**database).collect();
         let mut inventory = Inventory::new();
-        match list(&client, &wanted, &mut inventory).await {
+        let mut result = list(&client, &names, &mut inventory).await;
+
+        // Some editions list no databases, and some logins may not.
+        if let Err(error @ Error::Refused { status, .. }) = &result
+            && inventory.is_empty()
+            && (*status == 403 || !error.is_transient())
+        {
+            let dbrps = self.ingest.wanted_dbrps().into_iter();
+            let dbrps = dbrps.filter(|dbrp| wanted.contains(&dbrp.db) && !dbrp.rp.is_empty());
+            let found = look_up(&client, dbrps, &mut inventory).await;
+            if found.is_ok() && !inventory.is_empty() {
+                result = found;
+            }
+        }
+        match result {
             Ok(()) => {}
             // Once it has listed databases, the user only lacks a privilege for one of them.
             Err(error @ Error::Refused { status: 401 | 403, .. }) if inventory.is_empty() => {
@@ -112,7 +126,8 @@ impl SourcesDriver {
             Err(_) => return Err(SurveyError::Other),
         }
         let catalog = inventory.into_iter().map(|(name, database)| {
-            (name, Contents { policies: database.policies, measurements: database.measurements })
+            let Database { policies, default_policy, measurements, .. } = database;
+            (name, Contents { policies, default_policy, measurements })
         });
         Ok(catalog.collect())
     }

@@ -347,7 +347,7 @@ impl SubscriptionSync {
 
     /// Runs one pass and returns the sources of our subscriptions.
     async fn pass(&mut self, identity: SubscriberIdentity) -> Result<BTreeSet<Dbrp>, SyncError> {
-        let version = self.client.ping().await?;
+        let version = self.client.version().await?;
         self.subscribes = !self.config.disable_subscriptions && version == Version::One;
         if !self.subscribes {
             return Ok(BTreeSet::new());
@@ -356,8 +356,9 @@ impl SubscriptionSync {
             // A stale destination comes from a race in InfluxDB, and is reported only if it
             // repeats.
             Err(SyncError::Stale) => self.reconcile(identity).await,
-            // Only an admin can subscribe. Any other user's databases are polled.
-            Err(SyncError::Influx(error)) if error.needs_admin() => {
+            // Only an admin can subscribe, and Cloud doesn't say that it's a later version. The
+            // databases are then polled.
+            Err(SyncError::Influx(error)) if error.is_unavailable_statement() => {
                 self.subscribes = false;
                 Ok(BTreeSet::new())
             }

@@ -105,6 +105,7 @@ impl Member {
                 Output::Survey { server, .. } => {
                     let contents = Contents {
                         policies: ["r".into()].into(),
+                        default_policy: None,
                         measurements: ["m".into()].into(),
                     };
                     self.sources.handle_survey(now, &server, Ok([("d".into(), contents)].into()));

@@ -102,11 +102,12 @@ pub struct Reservation {
     address: Option<IpAddr>,
     bytes: AtomicUsize,
     exceeded: AtomicBool,
+    is_late: AtomicBool,
 }
 
 impl Reservation {
     fn new(bodies: Arc<Bodies>, address: Option<IpAddr>) -> Self {
-        Self { bodies, address, bytes: 0.into(), exceeded: false.into() }
+        Self { bodies, address, bytes: 0.into(), exceeded: false.into(), is_late: false.into() }
     }
 
     /// Adds bytes. Returns false if that exceeds the budget.
@@ -171,7 +172,8 @@ pub async fn charge<F: Future<Output = Response>>(
         let state = (body.into_data_stream(), held.clone());
         Body::from_stream(stream::try_unfold(state, move |(mut chunks, held)| async move {
             let chunk = tokio::time::timeout_at(deadline, chunks.try_next()).await;
-            let Some(chunk) = chunk.map_err(|_| "timed out reading the request body")?? else {
+            held.is_late.store(chunk.is_err(), Ordering::Relaxed);
+            let Some(chunk) = chunk?? else {
                 return Ok(None);
             };
             let fits = held.grow(if is_json { json_memory(&chunk) } else { chunk.len() });
@@ -186,6 +188,9 @@ pub async fn charge<F: Future<Output = Response>>(
         (StatusCode::PAYLOAD_TOO_LARGE, text).into_response()
     } else if held.exceeded.load(Ordering::Relaxed) {
         (StatusCode::SERVICE_UNAVAILABLE, OVERLOADED).into_response()
+    } else if held.is_late.load(Ordering::Relaxed) {
+        // Telegraf drops its batch after most 4xx responses.
+        (StatusCode::SERVICE_UNAVAILABLE, "timed out reading the request body").into_response()
     } else {
         response
     }
@@ -245,7 +250,7 @@ mod tests {
     #[tokio::test]
     async fn a_body_that_stands_still_gives_its_part_back() {
         let (at, bodies) = listen(Duration::from_millis(50)).await;
-        assert!(answer(begin(at, "123456789").await, "").await.starts_with("HTTP/1.1 4"));
+        assert!(answer(begin(at, "123456789").await, "").await.starts_with("HTTP/1.1 503"));
         assert_eq!(bodies.held.load(Ordering::Relaxed), 0);
     }
 

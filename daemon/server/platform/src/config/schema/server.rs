@@ -12,8 +12,8 @@ pub(in crate::config) static TOP: ConfigSection = ConfigSection::table("", "").w
     "data_dir" = Text("/var/lib/kapacitor");
     /// Ignore configuration overrides set through the HTTP API.
     "skip-config-overrides" = Bool(false);
-    /// Retention policy for points written without one. If empty, those points only reach tasks
-    /// with an empty retention policy.
+    /// Retention policy for points written without one. If empty, it's the database's default in
+    /// InfluxDB, or else autogen.
     "default-retention-policy" = Text("");
 });
 
