@@ -7,6 +7,7 @@
 mod cadence;
 mod fingerprints;
 mod holding;
+mod laggards;
 mod output;
 mod repeated_or_stale;
 mod run;
@@ -21,6 +22,7 @@ use serde::{Deserialize, Serialize};
 use self::cadence::NEVER;
 pub(crate) use self::holding::Held;
 use self::holding::{Holding, Lane};
+pub(crate) use self::laggards::Laggards;
 pub(crate) use self::output::Output;
 pub(crate) use self::repeated_or_stale::Lag;
 use self::stamp::Occurrences;
@@ -114,6 +116,8 @@ pub(crate) struct Stage {
     occurrences: Occurrences,
     /// The stage has delayed points in order to combine series.
     has_waited: bool,
+    /// The time by which the last such point has also waited for [`Laggards`].
+    extra_wait: Duration,
     /// The current minute of the wall clock, and the bytes of the points that were kept in it.
     kept_minute: Time,
     kept_bytes: usize,
@@ -129,6 +133,8 @@ pub(crate) struct Arrival<'a> {
     pub(crate) group: &'a Group,
     pub(crate) stamp: Stamp,
     pub(crate) marks: Marks,
+    /// True if the time of its arrival can show that its series is one of the [`Laggards`].
+    pub(crate) shows_lag: bool,
 }
 
 impl Arrival<'_> {
@@ -144,6 +150,7 @@ impl Stage {
             state: StageState::default(),
             occurrences: Occurrences::default(),
             has_waited: false,
+            extra_wait: Duration(0),
             kept_minute: Time(0),
             kept_bytes: 0,
             series_bytes: 0,
@@ -209,6 +216,10 @@ impl Stage {
         timeline.include(series, now);
         self.series_bytes += timeline.bytes_to_add(series, policy);
         timeline.note_arrival(arrival.stamp, policy);
+        if timeline.waits_for_series(policy) {
+            let arrived = arrival.shows_lag.then_some(now);
+            self.extra_wait = timeline.note_age(arrival.stamp, arrived, policy);
+        }
 
         let lane = timeline.lane(series, policy);
         let last = holding.last_in_lane(group, lane);
@@ -239,7 +250,8 @@ impl Stage {
         let place = match &message {
             // A barrier waits as long as a point of its time, because any series may still have
             // older ones.
-            Message::Barrier(_, time) if waits => Some((*time, now.plus(self.policy.lateness))),
+            Message::Barrier(_, time) if waits => timeline
+                .map(|timeline| (*time, timeline.complete_at(now, now.min(*time), &self.policy))),
             Message::Barrier(_, time) => {
                 last.map(|last| last.due).max(requested(*time)).map(|due| (*time, due))
             }
@@ -344,7 +356,8 @@ impl Stage {
 
     /// The time by which the stage delays results that combine series.
     pub(crate) fn delay(&self) -> Duration {
-        if self.has_waited { self.policy.lateness } else { Duration(0) }
+        let wait = Duration(self.policy.lateness.0 + self.extra_wait.0);
+        if self.has_waited { wait } else { Duration(0) }
     }
 
     /// Like [`Stage::handle_data`], for data that is too far ahead of the clock. It never waits,

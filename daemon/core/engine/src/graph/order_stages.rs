@@ -154,8 +154,12 @@ fn offer_any(
     };
     let everything = stage.policy.role.merges_groups.then(Group::none);
     let group = everything.as_ref().unwrap_or(group);
+    // Stored points are played at their own times, and older members wait for no lag.
+    let shows_lag = context.sending == Sending::All && context.frontier.is_shared();
     match stamp {
-        Some(stamp) if stage.handle_data(now, Arrival { message, group, stamp, marks }) => {
+        Some(stamp)
+            if stage.handle_data(now, Arrival { message, group, stamp, marks, shows_lag }) =>
+        {
             return true;
         }
         Some(_) => {}

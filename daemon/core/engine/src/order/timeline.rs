@@ -9,7 +9,7 @@ use rustc_hash::FxHashMap;
 use super::cadence::{Cadence, NEVER};
 use super::holding::{Lane, Last};
 use super::repeated_or_stale::{Lag, Series};
-use super::{Arrival, Held, Policy, Stamp, Timing};
+use super::{Arrival, Held, Laggards, Policy, Stamp, Timing};
 use crate::last_seen::SeriesKey;
 use crate::message::MessageRef;
 use crate::snapshot::codec::{Codec, Decoded, Decoder, Encoder, codec};
@@ -69,9 +69,21 @@ pub(super) struct Several {
     had_old: bool,
     /// Set while all points of the group are far older than its newest.
     lag: Option<Lag>,
+    /// Empty unless a node combines the series.
+    laggards: Laggards,
 }
 
-codec!(Several { series, until_sweep, cadence, leader, present, is_concurrent, had_old, lag });
+codec!(Several {
+    series,
+    until_sweep,
+    cadence,
+    leader,
+    present,
+    is_concurrent,
+    had_old,
+    lag,
+    laggards
+});
 
 impl Timeline {
     pub(super) fn new(key: SeriesKey) -> Self {
@@ -140,6 +152,27 @@ impl Timeline {
             Self::Several(several) if several.had_old => several.note_arrival(stamp, policy),
             Self::Several(_) => {}
         }
+    }
+
+    /// Notes how old a point is on its arrival. Returns the wait for the group's [`Laggards`].
+    pub(super) fn note_age(
+        &mut self,
+        stamp: Stamp,
+        arrived: Option<Time>,
+        policy: &Policy,
+    ) -> Duration {
+        let Self::Several(several) = self else { return Duration(0) };
+        several.laggards.note(stamp, arrived, several.present, policy.lateness);
+        several.laggards.wait(policy.lateness)
+    }
+
+    /// The wall-clock time by which all series have sent their points up to `time`.
+    pub(super) fn complete_at(&self, now: Time, time: Time, policy: &Policy) -> Time {
+        let wait = match self {
+            Self::One(..) => Duration(0),
+            Self::Several(several) => several.laggards.wait(policy.lateness),
+        };
+        now.max(time.plus(wait)).plus(policy.lateness)
     }
 
     /// The newest time that the group has admitted.
@@ -216,7 +249,7 @@ impl Timeline {
             is_first_of_many.then(|| now.plus(FIRST_WAIT.min(policy.lateness)))
         } else if policy.role.combines && matches!(self, Self::Several(_)) {
             // Any series may still have older points, so the wait is the whole lateness.
-            Some(now.max(time).plus(policy.lateness))
+            Some(self.complete_at(now, time, policy))
         } else if let Some(last) = last.filter(|last| last.time <= time) {
             // Held points are no part of a hole. An earlier deadline would cut their wait short.
             Some(last.due.max(now.plus(hole_wait(time.since(last.time), policy))))
@@ -271,6 +304,7 @@ impl Several {
             is_concurrent: false,
             had_old,
             lag: None,
+            laggards: Laggards::default(),
         }
     }
 

@@ -15,7 +15,7 @@ use crate::last_seen::Seen;
 use crate::node::alert::{Repeats, SharedRepeats, WatchedGroups};
 use crate::node::query::{CountedGroups, NextQuery};
 use crate::node::window::Watches;
-use crate::order::Lag;
+use crate::order::{Lag, Laggards};
 use crate::source::KnownSources;
 
 /// Implements [`Versioned`] for each type, and lists their versions in `CURRENT`.
@@ -43,6 +43,7 @@ versioned! {
     SharedRepeats: "shared-repeats", [format_20::read_absent];
     WatchedGroups: "watched-groups", [format_20::read_absent];
     CountedGroups: "counted-groups", [format_20::read_absent];
+    Laggards: "laggards", [format_20::read_absent];
 }
 
 /// The versions in a released format whose snapshots don't list them.

@@ -4,6 +4,7 @@
 //! A result is `VALUE@TIME`, followed by `+DELAY` if it came after its own time.
 
 use std::cell::Cell;
+use std::collections::BTreeSet;
 use std::ops::Range;
 
 use model::{Duration, Time};
@@ -243,6 +244,75 @@ fn a_result_waits_only_for_concurrent_series_or_for_the_lateness_of_the_script()
     }
 }
 
+/// The sums of the windows that end in these seconds, each with its delay.
+fn sums(results: &str, ends: Range<i64>) -> BTreeSet<(&str, i64)> {
+    let parsed = results.split(' ').filter_map(|result| {
+        let (sum, rest) = result.split_once('@')?;
+        let (end, delay) = rest.split_once('+')?;
+        ends.contains(&end.parse().ok()?).then_some((sum, delay.parse().ok()?))
+    });
+    parsed.collect()
+}
+
+#[test]
+fn an_aggregate_waits_for_a_host_that_lags_steadily() {
+    let script = format!("{ALL}{SUM}");
+    for (ahead, expect) in
+        [(0, ("6", 30)), (-50, ("6", 80)), (-290, ("6", 320)), (120, ("6", 30)), (-400, ("4", 30))]
+    {
+        let writes = steady("a=1 b=1", 0..1_000, 0) + &steady("c=1", 100..1_000, ahead);
+        assert_eq!(sums(&play(&script, &writes), 300..600), [expect].into(), "{ahead}");
+    }
+}
+
+#[test]
+fn the_wait_ends_with_the_lag_and_late_points_that_are_not_steady_cause_none() {
+    let script = format!("{ALL}{SUM}");
+    let lagging = steady("c=1", 0..200, -50);
+    for (writes, expect) in [
+        (lagging.clone(), "4"),
+        (lagging + &steady("c=1", 200..600, 0), "6"),
+        ("280: c=1@200 c=1@210 c=1@220 c=1@230 c=1@240;".to_owned(), "4"),
+        ("250: c=1@190; 300: c=1@200; 310: c=1@260; 320: c=1@265;".to_owned(), "4"),
+    ] {
+        let results = play(&script, &(steady("a=1 b=1", 0..600, 0) + &writes));
+        assert_eq!(sums(&results, 360..560), [(expect, 30)].into(), "{writes}");
+    }
+}
+
+#[test]
+fn a_backlog_keeps_the_wait_for_a_lagging_host() {
+    let hosts =
+        |seconds: Range<i64>| steady("a=1 b=1", seconds.clone(), 0) + &steady("c=1", seconds, -50);
+    let points = |second| format!(" a=1@{second} b=1@{second} c=1@{}", second - 50);
+    let backlog: String = (300..400_i64).step_by(10).map(points).collect();
+    let writes = format!("{}395:{backlog};{}", hosts(0..300), hosts(400..700));
+    let results = play(&format!("{ALL}{SUM}"), &writes);
+    let sums: BTreeSet<_> = sums(&results, 340..600).into_iter().map(|(sum, _)| sum).collect();
+    assert_eq!(sums, ["6"].into(), "{results}");
+}
+
+#[test]
+fn a_restart_keeps_the_wait_for_a_lagging_host() {
+    let mut bench =
+        Bench::start(&format!("{ALL}{SUM}|httpPost('x/o')"), &ordered_settings()).expect("starts");
+    bench.clock = START;
+    for second in (0..500).step_by(10) {
+        let points =
+            [format!("a=1@{second}"), format!("b=1@{second}"), format!("c=1@{}", second - 50)];
+        bench.write_at(at(second), &points.map(|point| line(&point)));
+        if second == 300 {
+            bench.posts.clear();
+            bench.restart(Duration(0));
+        }
+    }
+    let results: Vec<_> = bench.posts.iter().map(|(_, body)| describe(body, 0)).collect();
+    assert!(
+        results.len() > 5 && results.iter().all(|result| result.starts_with("6@")),
+        "{results:?}"
+    );
+}
+
 #[test]
 fn a_point_that_comes_after_its_result_counts_only_in_open_windows() {
     let writes = steady("a=1 b=1", 0..70, 0) + "61: c=100@15";
@@ -352,7 +422,7 @@ fn slow_retries_during_an_outage_are_not_taken_for_a_clock_that_was_set_back() {
 #[test]
 fn a_series_that_keeps_being_left_out_is_named() {
     for (lagging, expect) in [(60..120, vec![]), (60..240, vec!["m,host=c"])] {
-        let writes = steady("a=1 b=1", 0..240, 0) + &steady("c=1", lagging, -90);
+        let writes = steady("a=1 b=1", 0..240, 0) + &steady("c=1", lagging, -400);
         let (_, bench) = play_with(&ordered_settings(), &format!("{ALL}{SUM}"), &writes);
         let named = bench.task.dropped().lasting(bench.clock).map(ToString::to_string);
         assert_eq!(named.collect::<Vec<_>>(), expect);
