@@ -90,6 +90,26 @@ async fn points_go_to_the_tasks_of_their_database_and_policy() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn points_without_a_policy_go_to_autogen() {
+    let daemon = Daemon::start().await;
+    daemon.define("t", MIRROR).await;
+    for (path, value) in [("/write?db=telegraf", 1), ("/cluster/write?db=telegraf&rp=", 2)] {
+        let body = format!("cpu value={value} 1");
+        request(daemon.http(), "POST", path, &[], body.as_bytes()).await.success();
+        assert_eq!(daemon.get("/tasks/t/out").await["series"][0]["values"][0][1], value, "{path}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_lines_of_one_point_are_merged() {
+    let daemon = Daemon::start().await;
+    let script = "stream|from()|eval(lambda: \"load1\" + \"uptime\").as('sum')|httpOut('out')";
+    daemon.define("t", script).await;
+    daemon.write("system load1=2 1\nsystem uptime=5 1\nsystem uptime_format=\"0:00\" 1").await;
+    assert_eq!(daemon.get("/tasks/t/out").await["series"][0]["values"][0][1], 7);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn compressed_bodies_are_decompressed_within_the_limit() {
     let daemon = Daemon::start().await;
     daemon.define("t", MIRROR).await;

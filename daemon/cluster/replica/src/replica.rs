@@ -277,7 +277,7 @@ impl Replica {
 
     /// Queues points. Writes must come in the order of the log.
     pub fn handle_points(&mut self, mut points: Points) {
-        self.state.task.sort_write(&mut points.points);
+        self.state.task.prepare_write(self.clock.wall, &mut points.points);
         if let Phase::Behind { search, .. } = &mut self.phase {
             search.note_write(points.write);
         }

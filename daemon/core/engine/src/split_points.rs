@@ -1,13 +1,17 @@
-//! Recognizes points that come in parts, so that a part without a field causes no error.
+//! Points that come in parts.
 //!
 //! Telegraf sends `system` as three points in a row that have the same tags and time, and different
-//! fields. A task learns from its input which fields belong to which part. It does so for each
-//! measurement, not for each series, and before any node gets the points. No result depends on it.
+//! fields. The parts in one write are [merged](merge), as InfluxDB merges them.
+//!
+//! A flush can separate them, and a part without a field must then cause no error. So a task learns
+//! from its input which fields belong to which part. It does so for each measurement, not for each
+//! series, and before any node gets the points. No result depends on it.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use model::{Duration, Point, Str, Time};
+use model::{Duration, Point, Str, Time, Value};
+use rustc_hash::{FxBuildHasher, FxHashMap};
 
 use crate::Plan;
 use crate::message::PointView;
@@ -127,6 +131,43 @@ impl SplitPoints {
                 .filter_map(|(field, _)| part_of(field))
                 .any(|part| part != wanted)
     }
+}
+
+/// Puts the fields of each part into the first one. Returns `None` if there are no parts. Lines
+/// that repeat a field stay separate, because they are events in a log.
+pub(crate) fn merge(points: &[Arc<Point>]) -> Option<Vec<Arc<Point>>> {
+    // Parts begin with different fields, which rules out most writes.
+    let address = |point: &Point| first_field(point).map(|name| name.as_ptr());
+    let first = address(points.first()?);
+    if points.iter().all(|point| address(point) == first) {
+        return None;
+    }
+
+    // Each point, with the fields of its later parts.
+    let mut merged: Vec<(&Arc<Point>, BTreeMap<&Str, &Value>)> = Vec::with_capacity(points.len());
+    let mut latest = FxHashMap::with_capacity_and_hasher(points.len(), FxBuildHasher);
+    for point in points {
+        let at = latest.entry((point.series_hash(), point.time)).or_insert(merged.len());
+        if let Some((first, more)) = merged.get_mut(*at)
+            && are_parts(point, first)
+            && point.fields.iter().all(|(name, _)| !more.contains_key(name))
+        {
+            more.extend(point.fields.iter().map(|(name, value)| (name, value)));
+        } else {
+            *at = merged.len();
+            merged.push((point, BTreeMap::new()));
+        }
+    }
+
+    let whole = |(first, more): (&Arc<Point>, BTreeMap<&Str, &Value>)| {
+        if more.is_empty() {
+            return Arc::clone(first);
+        }
+        let more = more.into_iter().map(|(name, value)| (name.clone(), value.clone()));
+        let fields = first.fields.iter().cloned().chain(more).collect();
+        Arc::new(Point { fields, ..Point::clone(first) })
+    };
+    (merged.len() < points.len()).then(|| merged.into_iter().map(whole).collect())
 }
 
 fn first_field(point: &Point) -> Option<&Str> {

@@ -201,16 +201,31 @@ impl Task {
         })
     }
 
-    /// Sorts the points of a write by time, if the task goes by their times. Points with equal
-    /// times keep their order.
-    pub fn sort_write(&self, points: &mut Arc<[Arc<Point>]>) {
+    /// Merges the lines of a write that are parts of one point. Returns `None` if there are none,
+    /// or the task has no lateness, or older members run it too.
+    pub fn merge_parts(&mut self, now: Time, points: &[Arc<Point>]) -> Option<Vec<Arc<Point>>> {
+        let frontier = &self.graph.context.frontier;
+        if frontier.lateness().0 == 0 || !frontier.is_shared() {
+            return None;
+        }
+        let merged = crate::split_points::merge(points)?;
+        self.preview(now, points);
+        Some(merged)
+    }
+
+    /// [Merges](Task::merge_parts) the points of a write, and sorts them by time if the task goes
+    /// by their times. Points with equal times keep their order.
+    pub fn prepare_write(&mut self, now: Time, points: &mut Arc<[Arc<Point>]>) {
+        if let Some(merged) = self.merge_parts(now, points) {
+            *points = merged.into();
+        }
         if self.graph.has_stages && !points.is_sorted_by_key(|point| point.time) {
             Arc::make_mut(points).sort_by_key(|point| point.time);
         }
     }
 
     /// Runs the points of one write through the task. They must be those that the
-    /// [`crate::Index`] selected for this task, after [`Task::sort_write`]. `now` is the wall
+    /// [`crate::Index`] selected for this task, after [`Task::prepare_write`]. `now` is the wall
     /// clock.
     ///
     /// Returns how many points were processed. That is fewer than given if the time slice ran out.

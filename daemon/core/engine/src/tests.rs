@@ -286,7 +286,7 @@ impl Bench {
     fn write_at(&mut self, time: Time, lines: &[String]) {
         self.pass_until(time);
         let mut points = lines.iter().map(|line| point(line)).collect();
-        self.task.sort_write(&mut points);
+        self.task.prepare_write(self.clock, &mut points);
         self.task.handle_points(self.clock, &points, &self.topics);
         self.drain();
     }

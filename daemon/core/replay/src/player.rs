@@ -57,9 +57,15 @@ impl Player {
     /// advance the time. A point older than the previous one arrives late, at the previous one's
     /// time.
     pub fn points(&mut self, points: &[Arc<Point>], executor: &mut impl Executor) {
-        for point in points {
+        let merged = self.merge_parts(points);
+        for point in merged.as_deref().unwrap_or(points) {
             self.point_at(point.time, point, executor);
         }
+    }
+
+    /// See [`Task::merge_parts`].
+    pub fn merge_parts(&mut self, write: &[Arc<Point>]) -> Option<Vec<Arc<Point>>> {
+        self.task.merge_parts(self.now.max(write.first()?.time), write)
     }
 
     /// Plays a point that arrives at this time.

@@ -126,6 +126,11 @@ impl Simulation {
         self.player.wants(point)
     }
 
+    /// See [`engine::Task::merge_parts`].
+    pub fn merge_parts(&mut self, write: &[Arc<Point>]) -> Option<Vec<Arc<Point>>> {
+        self.player.merge_parts(write)
+    }
+
     /// See [`engine::Task::preview`].
     pub fn preview(&mut self, points: &[Arc<Point>]) {
         self.player.preview(points);

@@ -28,6 +28,41 @@ fn runs(nodes: &str) -> impl Iterator<Item = Bench> {
     })
 }
 
+/// The points that a task gets from one write of these lines.
+fn merged(settings: &Settings, lines: &[&str]) -> Vec<Arc<Point>> {
+    let mut bench = Bench::start("stream|from()|log()", settings).expect("starts");
+    let mut points = lines.iter().map(|line| point(line)).collect();
+    bench.task.prepare_write(Time(0), &mut points);
+    points.to_vec()
+}
+
+#[test]
+fn the_parts_in_one_write_are_merged() {
+    for (lines, expect) in [
+        (&["m a=1 1", "m b=2 1", "m c=3 1"][..], &["m a=1,b=2,c=3 1"][..]),
+        (
+            &["m,h=x a=1 1", "m,h=y a=2 1", "n c=3 1", "m,h=x b=4 1", "m,h=y b=5 1"],
+            &["m,h=x a=1,b=4 1", "m,h=y a=2,b=5 1", "n c=3 1"],
+        ),
+        (&["m a=1 1", "m b=2 2", "n b=2 1"], &["m a=1 1", "m b=2 2", "n b=2 1"]),
+        // A repeated field begins another point.
+        (&["m a=1,c=1 1", "m b=1,c=2 1"], &["m a=1,c=1 1", "m b=1,c=2 1"]),
+        (&["m a=1 1", "m b=2 1", "m a=3 1", "m b=4 1"], &["m a=1,b=2 1", "m a=3,b=4 1"]),
+    ] {
+        let points = |lines: &[&str]| lines.iter().map(|line| point(line)).collect::<Vec<_>>();
+        let sorted = |mut points: Vec<Arc<Point>>| {
+            points.sort_by_key(|point| point.time);
+            points
+        };
+        assert_eq!(sorted(merged(&ordered_settings(), lines)), sorted(points(expect)));
+        assert_eq!(merged(&settings(), lines), points(lines), "as in Kapacitor 1.8");
+
+        let upgrading = ordered_settings();
+        upgrading.rollout.set_complete(false);
+        assert_eq!(sorted(merged(&upgrading, lines)), sorted(points(lines)), "as on older members");
+    }
+}
+
 #[test]
 fn a_field_of_another_part_is_no_error() {
     for nodes in [

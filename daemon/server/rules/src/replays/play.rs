@@ -26,6 +26,9 @@ use crate::recordings::stream_file::PointReader;
 /// Time that the agents of user-defined functions may be silent while the task waits for their end.
 const AGENT_TIMEOUT: Elapsed = Elapsed::from_secs(10);
 
+/// The most lines of a recording that are merged into one point.
+const MAX_PARTS: usize = 100;
+
 /// Points between two updates of the progress.
 const PROGRESS_INTERVAL: u64 = 512;
 
@@ -169,14 +172,16 @@ impl Playback<'_> {
             )
             .into());
         }
+        let mut parts = Vec::new();
         while let Some((time, item)) = next {
-            self.feed(time.plus(self.shift), item)?;
+            self.feed(time.plus(self.shift), item, &mut parts)?;
             while self.handle_command(Elapsed::ZERO)? {}
             while !self.executor.agents.iter().all(Agent::has_room) {
                 self.handle_command(POLL)?;
             }
             next = reader.read(self.executor.job.control).map_err(read_failed)?;
         }
+        self.player.points(&parts, &mut self.executor);
         let mut deadline = clock::elapsed() + AGENT_TIMEOUT;
         while !self.player.finish(&mut self.executor) {
             if self.handle_command(POLL)? {
@@ -188,13 +193,21 @@ impl Playback<'_> {
         Ok(())
     }
 
-    /// `time` is the shifted time of the item.
-    fn feed(&mut self, time: Time, item: Item) -> RunResult {
+    /// `time` is the shifted time of the item. A point waits in `parts` until the next item shows
+    /// that it has no further part.
+    fn feed(&mut self, time: Time, item: Item, parts: &mut Vec<Arc<Point>>) -> RunResult {
+        let may_continue = parts.last().is_some_and(|last| {
+            matches!(&item, Item::Point(point) if point.series_hash() == last.series_hash())
+                && last.time == time
+        });
+        if !may_continue || parts.len() == MAX_PARTS {
+            self.player.points(&std::mem::take(parts), &mut self.executor);
+        }
         self.wait_until(time)?;
         match item {
             Item::Point(mut point) => {
                 Arc::make_mut(&mut point).time = time;
-                self.player.points(&[point], &mut self.executor);
+                parts.push(point);
             }
             Item::Batch(query, batch) => {
                 let shifted = |point: &BatchPoint| BatchPoint {

@@ -23,6 +23,20 @@ pub(super) struct Arrival {
     pub(super) point: Arc<Point>,
 }
 
+/// Takes the points that arrive at the same time as one write, in which the task merges the parts
+/// of each point.
+pub(super) fn merge_parts(
+    arrivals: &[Arrival],
+    simulation: &mut replay::Simulation,
+) -> Vec<Arrival> {
+    let writes = arrivals.chunk_by(|a, b| a.at == b.at).flat_map(|write| {
+        let points: Vec<_> = write.iter().map(|arrival| Arc::clone(&arrival.point)).collect();
+        let points = simulation.merge_parts(&points).unwrap_or(points);
+        points.into_iter().map(|point| Arrival { at: write[0].at, point })
+    });
+    writes.collect()
+}
+
 impl Arrival {
     fn after(delay: Duration, point: Arc<Point>) -> Self {
         Self { at: point.time.plus(delay), point }

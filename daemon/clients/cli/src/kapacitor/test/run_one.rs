@@ -85,6 +85,7 @@ pub(super) fn check(
     let answers = Box::new(move |statement: &str| answers.to(statement));
     let mut simulation = Simulation::new(player, receivers, Some(answers));
     simulation.preview(&input);
+    let points = input_points::merge_parts(&points, &mut simulation);
     for (number, planned) in (1..).zip(&test.silences) {
         simulation.add_silence(planned.to_silence(number, start)?);
     }

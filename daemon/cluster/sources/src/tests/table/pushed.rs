@@ -29,7 +29,7 @@ pub(super) fn run(source: &Source, script: Script) -> Run<'_> {
         clock = wall(arrival);
         run.ask(&task, clock);
         let mut points = points.into();
-        task.sort_write(&mut points);
+        task.prepare_write(clock, &mut points);
         task.handle_points(clock, &points, &Nowhere);
         collect(&mut task, clock, &mut run);
 
