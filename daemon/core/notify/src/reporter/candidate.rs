@@ -279,6 +279,15 @@ impl Candidate {
             .or(catch_up.map(WaitReason::CatchingUp))
     }
 
+    /// The end of the silence that holds back the alert's drop below `reported`. An alert that has
+    /// dropped out of its handler's `match` is no candidate, so its end isn't held back.
+    pub(super) fn silenced_drop(&self, facts: &Facts<'_>, reported: Level) -> Option<Time> {
+        if self.has_ended || self.event.body.level >= reported {
+            return None;
+        }
+        facts.silences.active_until(&self.event, facts.now)
+    }
+
     /// When to check again, if the alert's task has yet to catch up after a restart.
     pub(super) fn catch_up_check(&self, facts: &Facts<'_>) -> Option<Time> {
         let deadline = (facts.catch_up_deadline)(&self.event.body.data.task)?;

@@ -180,7 +180,8 @@ fn lines(facts: &Facts<'_>, policy: &Policy, group: &Group) -> Vec<Line> {
         let body = &alert.event.body;
         let reported = group.reported_level(body.key());
         let level = alert.level(reported);
-        let is_held = body.level > reported && alert.hold(&situation, reported).is_some();
+        let is_held = (body.level > reported && alert.hold(&situation, reported).is_some())
+            || alert.silenced_drop(facts, reported).is_some();
         if !is_held && let Some(peak) = group.peak(alert) {
             lines.push(Line::missed(peak, peak));
         } else if is_held || group.is_ahead(facts.now, body.key(), Some(body.position)) {

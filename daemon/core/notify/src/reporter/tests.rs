@@ -352,6 +352,17 @@ fn an_alert_escalates_unless_it_is_acknowledged_or_ends_first() {
 }
 
 #[test]
+fn a_silence_holds_back_a_lower_level_unless_that_ends_the_incident() {
+    let steps = ["0s a1=C", "1m silence a1 1h", "2m a1=W"];
+    check(r#""notify": {}"#, &steps, &["0s a1=C", "61m a1=W"]);
+    check(r#""match": ["level=CRITICAL"], "notify": {}"#, &steps, &["0s a1=C", "2m a1=O"]);
+    check(r#""notify": {}"#, &[&steps[..], &["3m a1=C"]].concat(), &["0s a1=C"]);
+    check(r#""notify": {}"#, &[&steps[..], &["3m a1=O"]].concat(), &["0s a1=C", "3m a1=O"]);
+    let with_other = [&steps[..], &["10m a2=C"]].concat();
+    check(BY_RACK, &with_other, &["30s a1=C", "630s a2=C a1=C", "3690s a2=C a1=W"]);
+}
+
+#[test]
 fn a_silence_holds_back_first_messages_and_reminders_but_no_end() {
     let repeat = r#""notify": {"repeat": "1h"}"#;
     check(

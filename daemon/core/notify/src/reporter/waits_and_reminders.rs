@@ -36,7 +36,9 @@ impl Group {
         let situation = &Situation::new(facts, policy);
         self.note_due_alerts(situation, outputs);
         let is_better = |candidate: &Candidate| {
-            candidate.event.body.level < self.reported_level(candidate.event.body.key())
+            let reported = self.reported_level(candidate.event.body.key());
+            candidate.event.body.level < reported
+                && candidate.silenced_drop(facts, reported).is_none()
         };
         let has_improved = self.gone().next().is_some() || self.candidates.values().any(is_better);
         self.improved_at = if has_improved { self.improved_at.or(Some(facts.now)) } else { None };
@@ -97,7 +99,11 @@ impl Group {
             return Some(WaitReason::Recovering);
         }
         let reported = self.reported_level(id);
-        let hold = if level > reported { candidate.hold(situation, reported) } else { None };
+        let hold = if level > reported {
+            candidate.hold(situation, reported)
+        } else {
+            candidate.silenced_drop(facts, reported).map(WaitReason::Silenced)
+        };
         Some(hold.unwrap_or_else(|| match self.next_for(situation, candidate) {
             Next::Message(at) if at > facts.now && at == self.next_message(policy) => {
                 WaitReason::Interval(at)
@@ -147,6 +153,9 @@ impl Group {
         let level = peak.map_or(alert.level(reported), |peak| peak.body.level);
         if level != reported && self.is_ahead(facts.now, body.key(), Some(body.position)) {
             return Next::Look(self.heard_at.plus(MAX_LAG));
+        }
+        if let Some(end) = alert.silenced_drop(facts, reported) {
+            return Next::Look(end);
         }
         if level < reported || (alert.has_ended && level == reported) {
             return Next::Message(self.next_improvement(policy));
