@@ -4,6 +4,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use app::App;
+use app::handler_tests::HANDLER_TESTS;
 use app::status::doctor::{CHECK, Checks};
 use app::status::problems::{PROBLEMS, Problems};
 use axum::Router;
@@ -223,6 +224,7 @@ impl Port {
                 json!(app.services.history.read_incidents(parse(&json)?, &me).await)
             }
             INCIDENT_DETAILS => json!(app.services.history.read_details(parse(&json)?).await),
+            HANDLER_TESTS => json!(app.handler_tests.own()),
             LIVE => inspect::live::answer(&app.tasks, parse(&json)?).await,
             HAS_TASK => json!(app.tasks.task(&parse::<String>(&json)?).is_some()),
             END_ALERTS => {

@@ -143,7 +143,7 @@ def test_the_message_of_a_group_leads_to_its_incidents_also_when_they_are_over(w
     paged = page_for(world, load(0, 30, [2, 3, 4]) + load(30, 50, [40, 900, 4]), 'trigger')
     page = browser.open(link(paged, 'Open'), PHONE)
     expect(page.get_by_role('heading', level=1)).to_have_text('2 alerts firing')
-    expect(page.get_by_role('button', name='Acknowledge 2 alerts')).to_be_in_viewport(ratio=1)
+    expect(page.get_by_role('link', name='Log in to acknowledge')).to_be_in_viewport(ratio=1)
 
     resolved = page_for(world, load(50, 90, [2, 3, 4]), 'resolve')
     for address in [link(paged, 'Open'), paged['client_url'], link(resolved, 'Open')]:
@@ -197,8 +197,9 @@ def test_the_link_of_a_page_tells_its_story_before_and_after_the_recovery(world,
 
     page.get_by_role('button', name='Acknowledge').tap()
     page.get_by_role('button', name='Unacknowledge').tap()
+    page.get_by_label('Comment').fill('On it')
     page.get_by_role('button', name='Acknowledge', exact=True).tap()
-    expect(page.locator('#acknowledged')).to_contain_text('ann')
+    expect(page.locator('#acknowledged')).to_contain_text(re.compile('ann.*On it'))
     page.goto(link(paged, 'Silence'))
     page.get_by_label('Reason').fill('Deleting old backups')
     page.get_by_role('button', name='Silence 1 alert').tap()
@@ -233,7 +234,7 @@ def test_the_link_of_a_page_tells_its_story_before_and_after_the_recovery(world,
     browser.picture(page, 'incident-phone')
     explain = page.get_by_role('link', name='Explain').get_attribute('href')
     assert re.fullmatch(r'explain\?task=disk-full&alert=disk%2Fdb-1&at=.+', explain), explain
-    assert page.request.get(urllib.parse.urljoin(page.url, explain)).status == 401, 'explaining needs a login'
+    assert page.request.get(urllib.parse.urljoin(page.url, explain)).status == 200, 'a reader may ask'
 
     wide = browser.open(link(resolved, 'Open'), {**DESKTOP, 'height': 1170}, extra_http_headers=ANN)
     expect(wide.locator('#events')).to_contain_text('The rule was edited by admin: crit: default → 92')
@@ -267,6 +268,11 @@ def test_the_incidents_of_the_last_day_name_the_rules_that_notified_most(world, 
     for hours, rows in [('since=1h', 5), ('since=8h&until=1h', 2), ('since=5h&until=1h', 0)]:
         page.goto(world.page('one') + 'ui/incidents?' + hours)
         expect(page.locator('.row')).to_have_count(rows)
+    page.get_by_role('link', name='12 hours').tap()
+    page.get_by_label('Until').fill('2020-01-01T12:00')
+    page.get_by_role('button', name='Show').tap()
+    expect(page.locator('#summary')).to_contain_text(re.compile('0 incidents since Jan 1, 2020, 00:00.* until .*12:00'))
+    expect(page.get_by_label('Until')).to_have_value('2020-01-01T12:00')
     page.goto(world.page('one') + 'ui/incidents?match=level!=OK')
     expect(page.locator('.row')).to_contain_text(['db-2', 'firing for', 'lasted', 'load is', 'load is'])
 
@@ -343,7 +349,7 @@ def test_a_reader_sees_values_and_limits_but_no_condition(programs, browser):
         paged = page_for(world, disk('db-1', 95), 'trigger')
         page = browser.open(paged['client_url'], PHONE, extra_http_headers=BOB)
         expect(page.locator('.conditions li')).to_have_text(['CRITICAL 90', 'WARNING 85'])
-        expect(page.get_by_role('link', name='Explain')).to_have_count(0)
+        expect(page.get_by_role('link', name='Explain')).to_have_count(1)
 
         paged = page_for(world, ['health,host=db-1 status="unhealthy"'], 'trigger')
         page_for(world, ['health,host=db-1 status="healthy"'], 'resolve')

@@ -141,9 +141,9 @@ def test_selected_rows_are_acknowledged_or_silenced_with_a_comment(world, browse
     expect(page.get_by_role('link', name='acknowledged 3')).to_have_count(0)
 
     select()
-    form.get_by_label('Comment').fill('New disks')
     form.get_by_label('Silence duration').select_option('8 hours')
-    form.get_by_role('button', name='Silence for').tap()
+    form.get_by_label('Comment').fill('New disks')
+    form.get_by_label('Comment').press('Enter')
     expect(page.get_by_role('link', name='silenced 3')).to_be_visible()
     assert alerts(world, 'silenced') == selected, 'exactly these are silenced'
     page.get_by_role('link', name='Silences').tap()
@@ -152,6 +152,42 @@ def test_selected_rows_are_acknowledged_or_silenced_with_a_comment(world, browse
     for left in [1, 0]:
         active.first.get_by_role('button', name='End').tap()
         expect(active).to_have_count(left)
+
+
+def refresh(page):
+    page.evaluate('refresh()')
+
+
+def test_a_refresh_keeps_what_is_selected_or_typed(world, browser):
+    page = browser.open(world.page('one') + '?task=load&q=host%3Ddb?')
+    box = page.get_by_label('Select team=db, rule load')
+    box.check()
+    page.locator('#comment-on-selected').fill('Half a sen')
+
+    def load(value):
+        world.write(['load,host=db3,team=db value=%d %d' % (value, time.time_ns())])
+        until('the level changes', lambda: ('load/db3' in alerts(world, 'firing')) == (value > 1))
+        refresh(page)
+        expect(box).to_be_checked()
+        expect(page.locator('#comment-on-selected')).to_have_value('Half a sen')
+
+    load(0)  # One alert is no group, so the row would be gone.
+    expect(page.get_by_role('alert')).to_contain_text('would discard what you have selected')
+    load(2)
+    expect(page.get_by_role('alert')).to_have_count(0)
+
+
+def test_a_rejected_login_is_not_shown_as_a_dead_member(world, browser):
+    page = browser.open(world.page('one'))
+    for response, text in [
+        ({'status': 401}, 'Your login is no longer accepted'),
+        ({'status': 502}, 'This member is not responding'),
+        ({'status': 302, 'headers': {'location': '/sign-on'}}, 'Your login is no longer accepted'),
+    ]:
+        page.route('**/ui/alerts', lambda route, _, response=response: route.fulfill(**response))
+        refresh(page)
+        expect(page.get_by_role('alert')).to_contain_text(text)
+    browser.complaints.clear()
 
 
 def test_a_handler_shows_its_channel_and_not_its_webhook(world, browser):
@@ -181,10 +217,14 @@ def test_no_view_shows_a_time_in_another_zone(world, browser):
 def test_a_time_is_typed_in_the_readers_zone(world, browser):
     page = browser.open(world.page('one') + 'ui/new-silence?task=backup', timezone_id='Asia/Kathmandu')
     page.get_by_text('Start later or repeat').click()
-    begin = page.get_by_label('Start (delay or time)')
-    expect(begin).to_have_attribute('placeholder', re.compile(r'\d \d\d:\d\d$'))
+    begin = page.get_by_label('Start', exact=True)
+    begin.fill('2020-03-01T12:00')
+    page.get_by_role('button', name='Create silence').click()
+    expect(begin).to_have_accessible_description('the start is in the past')
+    expect(begin).to_have_value('2020-03-01T12:00')
+    browser.complaints.clear()
     year = datetime.date.today().year + 2
-    begin.fill('%d-03-01 12:00' % year)
+    begin.fill('%d-03-01T12:00' % year)
     page.get_by_role('button', name='Create silence').click()
     expect(page.locator('.row').filter(has_text='task=backup')).to_contain_text('Mar 1, %d, 14:00:00' % year)
     [silence] = [silence for silence in world.get('one', '/silences')['silences'] if silence['task'] == 'backup']
@@ -196,6 +236,7 @@ def test_nothing_is_clipped_on_a_phone(world, browser):
     for host, button in [(LONG + '0', 'Silence for'), (LONG + '1', 'Acknowledge')]:
         page.locator('.row').filter(has_text='host=' + host).get_by_role('checkbox').check()
         page.get_by_label('Comment').fill(LONG)
+        page.get_by_label('Silence duration').select_option('1 hour')
         page.get_by_role('button', name=button, exact=True).tap()
         expect(page.locator('#selected')).to_be_hidden()
     until('the failing task is a problem', lambda: world.get('one', '/problems')['problems'])

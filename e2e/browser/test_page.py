@@ -104,7 +104,7 @@ def test_the_first_screen_of_a_phone_names_the_failed_switch(world, browser):
         page.goto(world.page('one'))
         is_on_first_screen(page.get_by_role('link', name=tab))
         page.get_by_role('link', name=tab).tap()
-        is_on_first_screen(page.get_by_role('main').get_by_text(text))
+        is_on_first_screen(page.get_by_role('main').get_by_text(text, exact=True))
     for picture, theme in [('alerts', 'light'), ('alerts-dark', 'dark')]:
         browser.picture(browser.open(world.page('two'), {**DESKTOP, 'height': 620}, color_scheme=theme), picture)
 
@@ -293,7 +293,8 @@ def test_the_handlers_show_their_last_results_and_send_a_test(world, browser):
     expect(pager).to_contain_text(re.compile('to 127.0.0.1.*group-by.*switch.*ping/app-.* sent at'))
     browser.picture(page, 'handlers-phone')
     page.get_by_role('button', name='Send a test alert to hosts/pager').tap()
-    expect(page.locator('#result')).to_contain_text('The receiver accepted')
+    expect(pager).to_contain_text('the receiver accepted')
+    page.reload()
     assert len(deliveries(world, 'kapacitor-test')) == 2, 'the receiver has the test and its end'
 
 
@@ -322,12 +323,12 @@ def test_two_clicks_silence_a_group_on_all_members(world, browser):
 def test_a_silence_can_begin_later_and_recur(world, browser):
     page = browser.open(world.page('one') + 'ui/new-silence?task=backup', PHONE)
     page.get_by_text('Start later or repeat').tap()
-    page.get_by_label('Start (delay or time)').fill('2h')
+    page.get_by_label('Start', exact=True).fill('2100-01-01T12:00')
     page.get_by_label('Only during').fill('Sun 02:00-04:00 Europe/Berlin')
-    page.get_by_label('Custom duration').fill('52w')
+    expect(page.get_by_role('radio', name='1 year')).to_be_checked()
     page.get_by_role('button', name='Create silence').tap()
     row = page.locator('.row').filter(has_text='task=backup')
-    expect(row).to_contain_text(re.compile('SCHEDULED.*Sun 02:00-04:00 Europe/Berlin'))
+    expect(row).to_contain_text(re.compile('SCHEDULED.*Sun 02:00-04:00 Europe/Berlin.*until Dec 31, 2100'))
     row.get_by_role('button').tap()
     expect(row).to_contain_text('ENDED')
 
@@ -342,8 +343,10 @@ def test_a_search_with_matchers_becomes_a_silence_that_can_be_extended_and_edite
     page.get_by_role('link', name='Extend or edit silence host=~app-00[1-3]').tap()
     page.get_by_text('Edit matchers').tap()
     page.get_by_label('Matcher').last.fill('host!=app-002')
-    page.get_by_role('button', name='Preview').tap()
     page.get_by_label('2 hours').check()
+    page.get_by_role('button', name='Preview').tap()
+    expect(page.locator('#preview .row')).to_have_count(2)
+    assert 'token' not in page.url, 'the preview has no token in its address'
     page.get_by_role('button', name='Save').tap()
     row = page.locator('.row').filter(has_text='host!=app-002')
     expect(row).to_contain_text(re.compile('ACTIVE.*2 firing alerts.*3h 59m left'))

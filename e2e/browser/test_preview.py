@@ -90,7 +90,8 @@ def prepare(world):
 
 def open_preview(world, browser, task, viewport=WIDE, **options):
     page = browser.open(world.page('one') + 'ui/task?id=' + task, viewport, http_credentials=ANN, **options)
-    page.get_by_role('link', name='Preview a change').click()
+    page.get_by_role('link', name='Log in to preview a change').click()
+    page.get_by_role('link', name='Preview a change', exact=True).click()
     page.wait_for_load_state()
     return page
 
@@ -173,6 +174,7 @@ def test_a_preview_of_a_batch_task_works_on_a_phone_and_without_javascript(world
 
 def test_a_preview_of_a_new_rule_needs_no_task(world, browser):
     page = browser.open(world.page('one') + 'ui/tasks', PHONE, http_credentials=ANN)
+    page.get_by_role('link', name='Log in to preview a rule').tap()
     page.get_by_role('link', name='Preview a new rule').tap()
     page.wait_for_load_state()
     run(page)

@@ -151,7 +151,7 @@ async fn a_name_with_an_umlaut_logs_in_in_every_way() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_form_from_before_the_login_is_accepted_only_from_the_status_page() {
     let mut daemon = guarded(USERS);
-    daemon.set("[auth]", "anonymous", "[\"read\"]");
+    daemon.set("[auth]", "anonymous", "[\"read\", \"silence\"]");
     daemon.run().await;
     let page = request(daemon.http(), "GET", "/ui/new-silence?task=a", &[], b"").await.text();
     let token =

@@ -2,6 +2,7 @@
 //! adds to the state machines. Tests that need a separate process (signals, kill, a real InfluxDB)
 //! are in `e2e`.
 
+mod actions;
 mod alert_tags;
 mod auth;
 mod backup;
@@ -16,10 +17,13 @@ mod dry_runs;
 mod ending_alerts;
 mod event_time;
 mod exec_permission;
+mod explain;
 mod external_path;
+mod form;
 mod forward_writes;
 mod history;
 mod http_client;
+mod incidents;
 mod influxdb;
 mod influxdb_cloud;
 mod influxdb_versions;
@@ -30,6 +34,7 @@ mod managed;
 mod membership_permission;
 mod mistakes;
 mod outgoing_requests;
+mod pages;
 mod pending;
 mod placeholders;
 mod problems;
@@ -39,6 +44,7 @@ mod restart;
 mod selector;
 mod server;
 mod shared_definitions;
+mod silence_form;
 mod silences;
 mod statistics;
 mod task_health;

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::daemon::{Daemon, task};
+use crate::explain::{Switchable, define_batch};
 use crate::wait::{same, until};
 
 /// The ID of each task, its nodes, and its health once the points have been written.
@@ -62,8 +63,63 @@ async fn tasks_have_the_health_that_their_data_gives_them() {
         assert!(row.contains(&badge), "{row}");
         assert!(member.page(&format!("/ui/task?id={id}")).await.contains(&badge), "{id}");
     }
+    for state in expected.values() {
+        let page = member.page(&format!("/ui/tasks?status={state}")).await;
+        for (id, own) in &expected {
+            assert_eq!(page.contains(&format!("task?id={id}\"")), own == state, "{state}: {id}");
+        }
+    }
     assert!(rows[0].contains("About typo.") && rows[1].contains("About works."), "{rows:?}");
     assert!(!page.contains("Not shown"), "{page}");
     assert!(page.contains(r#">1<span class="unseen"> failing"#), "only one task counts: {page}");
     assert!(member.get("/tasks/works").await["health"].is_null(), "it is only sent on request");
+}
+
+/// Waits until a task has this health, and its reason has this text.
+async fn becomes(member: &Daemon, id: &str, state: &str, text: &str) {
+    until(&format!("{id} is {state}: {text}"), async || {
+        let health = &member.get(&format!("/tasks/{id}?health=true")).await["health"];
+        let has_text = health["reason"].as_str().is_some_and(|reason| reason.contains(text));
+        (has_text && health["state"] == state).then_some(()).ok_or(health.to_string())
+    })
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_batch_task_fails_while_its_queries_do() {
+    let influxdb = Switchable::start(1).await;
+    let member = influxdb.member().await;
+    define_batch(&member, "loud", "").await;
+    define_batch(&member, "quiet", ".quiet()").await;
+
+    for (status, state, text) in [
+        (200, "ok", ""),
+        (400, "failing", "switched off"),
+        (503, "failing", "while InfluxDB is unavailable"),
+    ] {
+        influxdb.answer(status);
+        becomes(&member, "loud", state, text).await;
+        becomes(&member, "quiet", state, text).await;
+    }
+    member.shows("/ui/tasks", r#">2<span class="unseen"> failing"#).await;
+    influxdb.answer(200);
+    becomes(&member, "quiet", "ok", "").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_tag_that_no_point_has_changes_only_the_status() {
+    let member = Daemon::start().await;
+    for (id, guard) in [("bare", ""), ("guarded", r#"isPresent("env") AND"#)] {
+        let condition = format!(r#""value" > 90 AND {guard} "env" == 'prod'"#);
+        member.define(id, &format!("stream|from()|alert().crit(lambda: {condition})")).await;
+    }
+    member.write("cpu value=1").await;
+    becomes(&member, "bare", "degraded", r#"reads "env""#).await;
+    becomes(&member, "guarded", "ok", "").await;
+    let shown = member.get("/tasks/bare").await;
+    assert!(shown["problem"].is_null() && shown["error"] == "", "{shown}");
+    assert_eq!(shown["stats"]["node-stats"]["alert2"]["errors"], 0);
+
+    member.write("cpu,env=test value=1").await;
+    becomes(&member, "bare", "ok", "").await;
 }

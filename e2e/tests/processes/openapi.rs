@@ -14,7 +14,7 @@ use crate::problems::follow;
 const TOUR: &str = "
     ping live ready getDescription getTask=404 syncSubscriptions createDatabase queryInfluxdb
     createTemplate createTemplate=400 updateTemplate getTemplate listTemplates createTask
-    createHandler write getTaskOutput:db1 listAlerts:db1 getHistory:failing explain:place
+    createHandler write getTaskOutput:db1 listAlerts:db1 getHistory:failing getIncident explain:place
     writeV1 writeV2 writeV3 writeToCluster writeToClusterV2 writeToClusterV3 writeAsSubscription
     getTask listTasks listTopics getTopic listEvents importEvent getEvent listProblems:remedy
     replaceHandler patchHandler getHandler listHandlers testHandler
@@ -44,7 +44,7 @@ fn the_description_has_each_route_with_its_permission() {
         let words: Vec<_> = line.split_whitespace().collect();
         let [needs, method, path] = words[..] else { panic!("{line}") };
         // A final slash changes nothing, or is an error.
-        if path.starts_with("/ui/") || path.ends_with('/') {
+        if path.starts_with("/ui") || path.ends_with('/') {
             continue;
         }
         let served = operations.extract_if(.., |_, operation| {

@@ -16,6 +16,7 @@ mod flux;
 mod fmt;
 mod history;
 mod import;
+mod incident;
 mod level;
 mod list;
 mod logs;
@@ -78,6 +79,7 @@ pub static KAPACITOR: Tool = Tool {
                 silence::END,
                 list::SILENCES,
                 alerts::DELETE,
+                incident::COMMAND,
                 service_tests::COMMAND,
             ],
         },

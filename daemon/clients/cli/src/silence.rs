@@ -1,7 +1,7 @@
 //! `kapacitor silence (add|list|extend|edit|end)`, which `kapacitorctl` has, too.
 
 use client::alerts::SavedSilence;
-use model::Time;
+use model::{Duration, Time};
 use notify::{Selector, Silence, SilenceEdit};
 
 use crate::command::{Call, Command, CommandResult, FORMAT, Failure, Output};
@@ -12,6 +12,8 @@ use crate::table::left;
 
 /// The length of a UUID.
 const ID_LENGTH: usize = 36;
+
+const DEFAULT_LENGTH: Duration = Duration::from_secs(3600);
 
 const FROM: Flag = Flag::value(
     "from",
@@ -110,15 +112,16 @@ async fn add(call: Call) -> CommandResult {
     let from = call.line.flag("from");
     let begin = from.map_or(Ok(dates::now()), |text| dates::later(text, &call.environment.zone))?;
     let during: Vec<String> = call.line.all("during").map(str::to_owned).collect();
-    let length = call.line.flag("for").unwrap_or(if during.is_empty() { "1h" } else { "52w" });
+    let default_length = if during.is_empty() { DEFAULT_LENGTH } else { Silence::RECURRING_LENGTH };
+    let length = call.line.flag("for").map_or(Ok(default_length), dates::duration)?;
     let silence = Silence {
-        id: String::new(),
         selector: call.selector(&call.arguments())?,
         begin,
-        end: begin.plus(dates::duration(length)?),
+        end: begin.plus(length),
         during,
         author: author(&call),
         comment: call.line.flag("comment").unwrap_or_default().to_owned(),
+        ..Silence::default()
     };
     silence.validate().map_err(|why| Failure::Usage(why.to_string()))?;
     if silence.end <= dates::now() {

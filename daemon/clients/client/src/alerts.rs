@@ -1,6 +1,6 @@
 //! `/alerts`, `/silences` and `/acknowledgements`: the calls that take a [`Selector`].
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::str::FromStr;
 
 use model::Str;
@@ -114,6 +114,16 @@ pub struct EndedAlerts {
     pub forgotten: Vec<Str>,
 }
 
+/// The response of `POST /acknowledgements`.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Acknowledged {
+    /// One for each selected alert, including those in `kept`.
+    pub acknowledgements: Vec<Acknowledgement>,
+    /// The ids of the alerts that were already acknowledged. Their acknowledgements are unchanged.
+    pub kept: BTreeSet<Str>,
+}
+
 impl Client {
     /// Without a state, lists all alerts that are firing or pending.
     ///
@@ -146,7 +156,7 @@ impl Client {
         self.select(Method::DELETE, "alerts", selector, &[]).await?.decode()
     }
 
-    /// Returns the ids of the acknowledged alerts. `author` counts only without a login.
+    /// `author` counts only without a login.
     ///
     /// # Errors
     /// Status 400 if the selector is invalid or selects too many alerts, besides the
@@ -156,13 +166,11 @@ impl Client {
         selector: &Selector,
         author: &str,
         comment: &str,
-    ) -> Result<Vec<Str>, Error> {
+    ) -> Result<Acknowledged, Error> {
         let mut body = json!(selector);
         body["author"] = author.into();
         body["comment"] = comment.into();
-        let response = self.post(&["acknowledgements"], body).await?;
-        let added: Vec<Acknowledgement> = response.decode_list("acknowledgements")?;
-        Ok(added.into_iter().map(|acknowledgement| acknowledgement.alert).collect())
+        self.post(&["acknowledgements"], body).await?.decode()
     }
 
     /// Returns the ids of the alerts that are no longer acknowledged.

@@ -23,6 +23,7 @@ pub mod download;
 pub mod explain;
 pub mod folder;
 pub mod handler_resource;
+pub mod incident;
 pub mod lost_value;
 pub mod managed;
 pub mod problem;

@@ -8,13 +8,13 @@ use std::fmt;
 use std::ops::Range;
 
 use alert::{Body, Event, Level};
-use model::{Str, Time};
+use model::{Duration, Str, Time};
 use serde::{Deserialize, Serialize};
 
 use crate::selector::{MAX_COST, Subject};
 use crate::{Calendar, InvalidPeriod, InvalidSelector, Selector};
 
-/// Maximum size of the id, the author and the comment, in bytes.
+/// Maximum length of the id, the author and the comment, in characters.
 const MAX_TEXT: usize = 1_000;
 
 /// Maximum number of character comparisons per alert, for all silences together. Beyond it, the
@@ -36,6 +36,9 @@ pub struct Silence {
     pub during: Vec<String>,
     pub author: String,
     pub comment: String,
+    /// If someone has ended it early: how long it was meant to last, in seconds.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub planned_seconds: Option<i64>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -54,13 +57,19 @@ pub enum InvalidSilence {
     Ended,
     #[error("the silence would end in the past")]
     EndInPast,
-    #[error("{0} is longer than {MAX_TEXT} bytes")]
+    #[error("{0} is longer than {MAX_TEXT} characters")]
     TooLong(&'static str),
     #[error("during: {0}")]
     Period(#[from] InvalidPeriod),
 }
 
 impl Silence {
+    /// The longest comment, in characters.
+    pub const MAX_COMMENT: usize = MAX_TEXT;
+
+    /// How long a recurring silence lasts, unless its author chooses a length.
+    pub const RECURRING_LENGTH: Duration = Duration::from_secs(52 * 7 * 24 * 3600);
+
     /// # Errors
     /// If the selector is invalid or costly, a period is invalid, only recoveries are selected, a
     /// text is too long, or the silence does not end after it begins.
@@ -74,7 +83,8 @@ impl Silence {
             return Err(InvalidSilence::Recoveries);
         }
         let texts = [("id", &self.id), ("author", &self.author), ("comment", &self.comment)];
-        if let Some((what, _)) = texts.into_iter().find(|(_, text)| text.len() > MAX_TEXT) {
+        let too_long = texts.into_iter().find(|(_, text)| text.chars().count() > MAX_TEXT);
+        if let Some((what, _)) = too_long {
             return Err(InvalidSilence::TooLong(what));
         }
         if self.end <= self.begin {
@@ -92,6 +102,20 @@ impl Silence {
     /// The end of the silence or of its current period, if it is active.
     pub fn active_until(&self, now: Time) -> Option<Time> {
         self.latest(&self.calendar(), now).map(|range| range.end).filter(|end| now < *end)
+    }
+
+    /// The first time from `now` on at which it is active. `None` if there is none.
+    pub fn next_active(&self, now: Time) -> Option<Time> {
+        let from = now.max(self.begin);
+        let calendar = self.calendar();
+        let is_inside = self.during.is_empty() || calendar.contains(from);
+        let next = if is_inside { Some(from) } else { calendar.next_boundary(from) };
+        next.filter(|next| *next < self.end)
+    }
+
+    /// How long it lasts, or would have lasted if nobody had ended it.
+    pub fn planned_length(&self) -> Duration {
+        self.planned_seconds.map_or(self.end.since(self.begin), Duration::from_secs)
     }
 
     fn calendar(&self) -> Calendar {
@@ -311,6 +335,8 @@ mod tests {
 
     #[test]
     fn a_silence_says_what_it_silences_and_for_how_long() {
+        let longest = "ж".repeat(MAX_TEXT);
+        assert_eq!(silence(&format!(r#""topic": "t", "comment": "{longest}""#)).validate(), Ok(()));
         let long = "x".repeat(MAX_TEXT + 1);
         for (json, expect) in [
             (r#""comment": "c""#.to_owned(), InvalidSelector::Missing.into()),

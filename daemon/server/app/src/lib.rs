@@ -6,6 +6,7 @@
 pub mod status;
 
 pub mod explain;
+pub mod handler_tests;
 
 use std::sync::Arc;
 
@@ -55,6 +56,7 @@ pub struct App {
     pub recordings: Arc<Recordings>,
     pub replays: Replays,
     pub previews: Previews,
+    pub handler_tests: handler_tests::HandlerTests,
     pub ingest: Arc<Ingest>,
     pub udp_inputs: Arc<UdpInputs>,
     pub subscriptions: Arc<Subscriptions>,
@@ -84,6 +86,7 @@ pub struct App {
     pub disk_health: Arc<DiskHealth>,
     pub crash_file: CrashFile,
     pub loader: Arc<Loader>,
+    pub problems: Arc<status::problems::Problems>,
     pub member_id: model::MemberId,
 }
 

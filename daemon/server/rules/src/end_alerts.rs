@@ -52,11 +52,37 @@ struct EndedAlert {
     source: Option<Source>,
 }
 
+/// The ids of the alerts that [`end`] has affected.
+#[derive(Serialize)]
+pub struct Ended {
+    ended: Vec<Str>,
+    /// These had not fired yet, and the tasks no longer watch their groups.
+    forgotten: BTreeSet<Str>,
+}
+
+/// Ends the alerts that match, whatever their state. The tasks also forget the groups that
+/// `retired` names, so that a host that was just switched off raises nothing later.
+///
+/// # Errors
+/// [`TaskError::Failed`] if this member is stopping, or cannot save the result; then alerts may
+/// have ended already. A failure on another member is only logged.
+pub async fn end(
+    tasks: &Tasks,
+    matches: impl FnMut(&CurrentAlert) -> bool,
+    retired: Option<&Selector>,
+    author: &str,
+) -> TaskResult<Ended> {
+    // Forgetting comes first, so that an alert that fires meanwhile is ended.
+    let forgotten = match retired {
+        Some(selector) => forget_matching(tasks, selector).await,
+        None => BTreeSet::new(),
+    };
+    Ok(Ended { ended: end_matching(tasks, matches, author).await?, forgotten })
+}
+
 /// Makes the tasks of all members forget the groups that the selector names, and whose alerts have
 /// not fired yet. Returns the ids of those alerts.
-///
-/// Call it before [`end_matching`], which then finds any alert that has fired meanwhile.
-pub async fn forget_matching(tasks: &Tasks, selector: &Selector) -> BTreeSet<Str> {
+async fn forget_matching(tasks: &Tasks, selector: &Selector) -> BTreeSet<Str> {
     let mut forgotten = forget_here(tasks, selector).await;
     let question =
         Question { about: FORGET_GROUPS.into(), json: json!(selector).to_string().into() };
@@ -76,7 +102,7 @@ pub async fn forget_matching(tasks: &Tasks, selector: &Selector) -> BTreeSet<Str
     forgotten
 }
 
-/// The part of [`forget_matching`] for the tasks that run on this member.
+/// Makes the tasks that run on this member forget the groups that [`end`] retires.
 pub async fn forget_here(tasks: &Tasks, selector: &Selector) -> BTreeSet<Str> {
     let selector = selector.clone();
     let find = move |running: &RunningTask| running.task().watched_alerts(selector.matcher());
@@ -89,11 +115,7 @@ pub async fn forget_here(tasks: &Tasks, selector: &Selector) -> BTreeSet<Str> {
 
 /// Ends the alerts that match in one of their topics: in all of their topics, and on all
 /// members. Those that they inhibit end with them, or they would be sent next. Returns the ids.
-///
-/// # Errors
-/// [`TaskError::Failed`] if this member is stopping, or cannot save the result; then alerts may
-/// have ended already. A failure on another member is only logged.
-pub async fn end_matching(
+async fn end_matching(
     tasks: &Tasks,
     mut matches: impl FnMut(&CurrentAlert) -> bool,
     author: &str,

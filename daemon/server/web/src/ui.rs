@@ -7,9 +7,9 @@
 // Views
 mod alert_view;
 mod alerts_view;
-mod edit_silence_view;
 mod handlers_view;
 mod incidents_view;
+mod login_view;
 mod members_view;
 mod new_silence_view;
 mod preview_view;
@@ -18,8 +18,8 @@ mod task_view;
 mod tasks_view;
 
 // Their parts
+mod acknowledging;
 mod bulk_actions;
-mod deliveries;
 mod explanation;
 mod filter;
 mod form;
@@ -32,8 +32,11 @@ mod plot;
 mod routes;
 mod rows;
 mod selected_rows;
+mod sentences;
 mod task_graph;
 mod text;
+mod time_field;
+mod viewer;
 
 use app::App;
 use axum::http::{HeaderValue, header};

@@ -277,6 +277,7 @@ impl Base {
         Ok(App {
             cluster_writer: task_backend.cluster_writer.clone(),
             previews: Previews::new(runner.clone()),
+            handler_tests: app::handler_tests::HandlerTests::default(),
             reader: runner.reader().clone(),
             sideloads: runner.sideloads().clone(),
             influxdbs: self.influxdbs,
@@ -295,6 +296,7 @@ impl Base {
             http_rejections: Arc::new(Rejections::new("http")),
             bodies: Arc::default(),
             unread: Arc::default(),
+            problems: Arc::default(),
             closed_connections: Arc::default(),
             responses: Tally::default(),
             influxdb_writer: self.influxdb_writer,

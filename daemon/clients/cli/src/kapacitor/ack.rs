@@ -1,11 +1,14 @@
 //! `kapacitor ack`: acknowledges alerts, so that they cause no reminder and no escalation.
 
+use client::alerts::Acknowledged;
 use notify::{Acknowledgement, Selector};
 
 use crate::command::{Call, Command, CommandResult, FORMAT};
 use crate::dates::rfc822;
 use crate::flags::Flag;
-use crate::selector::{ALERT, LEVEL, MATCHERS_OR_IDS, TAG, TASK, TOPIC, change_alerts};
+use crate::selector::{
+    ALERT, LEVEL, MATCHERS_OR_IDS, TAG, TASK, TOPIC, change_alerts, change_and_report,
+};
 use crate::table::left;
 
 pub(crate) const COMMAND: Command = Command {
@@ -51,6 +54,19 @@ async fn run(call: Call) -> CommandResult {
     }
     let author = call.environment.var("USER").unwrap_or_default();
     let comment = comment.unwrap_or_default();
-    let add = async |selector: &Selector| client.acknowledge(selector, author, comment).await;
-    change_alerts(&call, "firing", "Acknowledged", add).await
+    let add = async |selector: &Selector| {
+        Ok(report(&client.acknowledge(selector, author, comment).await?))
+    };
+    change_and_report(&call, "firing", add).await
+}
+
+fn report(Acknowledged { acknowledgements, kept }: &Acknowledged) -> String {
+    let line = |Acknowledgement { alert, author, .. }: &Acknowledgement| {
+        if kept.contains(alert) {
+            format!("{alert} is already acknowledged by {author}\n")
+        } else {
+            format!("Acknowledged {alert}\n")
+        }
+    };
+    acknowledgements.iter().map(line).collect()
 }

@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 
-use alert::{CurrentAlert, EventOrigin, Level, Source, head};
+use alert::{AnonymousTopic, CurrentAlert, EventOrigin, Level, Source, head};
 use model::{Duration, Str, Time};
 use serde::{Deserialize, Serialize};
 
@@ -260,10 +260,18 @@ impl Incident {
         self.first().raised <= at && recovery.is_none_or(|recovery| recovery.raised >= at)
     }
 
-    /// True if its level has changed in this range, or a handler has sent it then.
-    pub fn has_news_in(&self, range: &RangeInclusive<Time>) -> bool {
-        self.levels().iter().any(|(time, _)| range.contains(time))
+    /// True if it was firing at some time in this range, or a handler has sent it then, as happens
+    /// with late data. Unless it `is_ongoing`, it has lasted until its last record at most.
+    pub fn is_in_range(&self, range: &RangeInclusive<Time>, is_ongoing: bool) -> bool {
+        let has_lasted = is_ongoing || self.end().unwrap_or(self.last().time) >= *range.start();
+        (has_lasted && self.start <= *range.end())
             || self.sent().any(|(_, delivery)| range.contains(&delivery.at))
+    }
+
+    /// A topic that has had its events, with a name if possible. `None` without deliveries.
+    pub fn topic(&self) -> Option<&Str> {
+        let deliveries = self.records.iter().flat_map(|record| &record.deliveries);
+        deliveries.map(|delivery| &delivery.topic).min_by_key(|topic| AnonymousTopic::is(topic))
     }
 
     /// When the messages of a group have reported which level.

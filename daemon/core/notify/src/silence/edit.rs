@@ -64,6 +64,7 @@ impl Silence {
             during: edit.during.unwrap_or_else(|| self.during.clone()),
             author: edit.author,
             comment: edit.comment.unwrap_or_else(|| self.comment.clone()),
+            planned_seconds: None,
         };
         if silence.end <= now {
             return Err(InvalidSilence::EndInPast);

@@ -1,5 +1,11 @@
 //! Incidents, with what has happened around them, merged from the histories of all members.
 
+pub mod inhibited;
+pub mod range;
+pub mod story;
+pub mod timeline;
+pub mod wording;
+
 use dataplane::cluster::ask::{INCIDENT_DETAILS, INCIDENTS};
 use dataplane::cluster::member_handle::Gone;
 use dataplane::output::history_recorder::incidents::IncidentDetails;

@@ -2,10 +2,12 @@
 
 use std::collections::BTreeSet;
 
+use alert::Level;
 use app::App;
 use app::status::alerts::{AlertSnapshot, Selection};
 use axum::body::Bytes;
 use axum::extract::Extension;
+use client::alerts::Acknowledged;
 use member::{Command, Member};
 use model::Str;
 use notify::{Acknowledgement, Selector};
@@ -20,8 +22,8 @@ use super::AppState;
 use super::request::{Params, read};
 use super::response::{ApiError, ApiResult, ok};
 
-/// Maximum size of the author and of the comment, in bytes.
-const MAX_TEXT: usize = 250;
+/// Maximum length of the author and of the comment, in characters.
+pub(crate) const MAX_TEXT: usize = 250;
 
 /// Maximum size of all acknowledgements, including those that were withdrawn or ended in the last
 /// day. By default anyone may create them.
@@ -57,8 +59,7 @@ pub(super) async fn list(app: AppState) -> ApiResult {
 /// `POST /acknowledgements`
 pub(super) async fn create(app: AppState, caller: Extension<Caller>, body: Bytes) -> ApiResult {
     let NewAcknowledgement { selector, author, comment } = read(&body)?;
-    let added = add(&app, &caller, select(&app, &selector).await?, &author, &comment).await?;
-    Ok(ok(&json!({"acknowledgements": added})))
+    Ok(ok(&add(&app, &caller, select(&app, &selector).await?, &author, &comment).await?))
 }
 
 /// `DELETE /acknowledgements?SELECTOR`
@@ -77,18 +78,19 @@ async fn select(app: &App, selector: &Selector) -> ApiResult<BTreeSet<Str>> {
     Ok(found.iter().map(|listed| listed.alert.id.clone()).collect())
 }
 
-/// Acknowledges those of the alerts that are firing, in all of their topics. If there is no room
-/// for all of them, it acknowledges none.
+/// Acknowledges those of the alerts that are firing, in all of their topics. An alert that is
+/// already acknowledged keeps its author and comment. If there is no room for all of the others, it
+/// acknowledges none.
 pub(crate) async fn add(
     app: &App,
     caller: &Caller,
     ids: BTreeSet<Str>,
     claimed_author: &str,
     comment: &str,
-) -> ApiResult<Vec<Acknowledgement>> {
-    if claimed_author.len().max(comment.len()) > MAX_TEXT {
+) -> ApiResult<Acknowledged> {
+    if claimed_author.chars().count().max(comment.chars().count()) > MAX_TEXT {
         return Err(ApiError::bad(format!(
-            "the author and comment are limited to {MAX_TEXT} bytes each"
+            "the author and comment are limited to {MAX_TEXT} characters each"
         )));
     }
     let limit = if caller.has(Needs::Api) { MAX_TOTAL_BYTES_WITH_API } else { MAX_TOTAL_BYTES };
@@ -98,15 +100,10 @@ pub(crate) async fn add(
         return Err(too_many());
     }
     let _turn = ADDING.lock().await;
-    let look = move |member: &Member| {
-        let topics = member.topics();
-        let now = clock::now();
-        let found = ids.iter().filter_map(|id| Acknowledgement::for_alert(&topics, id, now));
-        (found.collect::<Vec<_>>(), total_bytes(member))
-    };
-    let (mut added, mut total) = app.member.look(look).await?;
+    let look = move |member: &Member| (plan(member, &ids), total_bytes(member));
+    let (Acknowledged { mut acknowledgements, kept }, mut total) = app.member.look(look).await?;
     let mut entries = Vec::new();
-    for acknowledgement in &mut added {
+    for acknowledgement in acknowledgements.iter_mut().filter(|one| !kept.contains(&one.alert)) {
         acknowledgement.author = caller.author_claiming(claimed_author).into();
         acknowledgement.comment = comment.into();
         let alert = acknowledgement.alert.clone();
@@ -118,7 +115,25 @@ pub(crate) async fn add(
         entries.push((RegisterKey::Acknowledgement { alert }, Some(value.into())));
     }
     app.member.command(Command::Share(entries)).await?;
-    Ok(added)
+    Ok(Acknowledged { acknowledgements, kept })
+}
+
+/// The acknowledgement that each firing alert has, or else a new one without an author.
+fn plan(member: &Member, ids: &BTreeSet<Str>) -> Acknowledged {
+    let topics = member.topics();
+    let now = clock::now();
+    let mut planned = Acknowledged::default();
+    for new in ids.iter().filter_map(|id| Acknowledgement::for_alert(&topics, id, now)) {
+        let covers_all = |old: &&Acknowledgement| {
+            let mut states =
+                topics.names().flat_map(|name| topics.alerts_with_id(name, &old.alert));
+            states.all(|state| state.level == Level::Ok || old.covers(&state))
+        };
+        let old = member.acknowledgements().get(&new.alert).filter(covers_all);
+        planned.kept.extend(old.map(|old| old.alert.clone()));
+        planned.acknowledgements.push(old.cloned().unwrap_or(new));
+    }
+    planned
 }
 
 fn total_bytes(member: &Member) -> usize {

@@ -9,7 +9,6 @@ use model::Str;
 use platform::access::auth::permissions::Caller;
 use platform::access::auth::permissions::Needs::{Api, Read};
 use rules::end_alerts;
-use serde_json::json;
 
 use super::AppState;
 use super::request::Params;
@@ -74,9 +73,8 @@ async fn end_matching(app: AppState, caller: Extension<Caller>, params: Params) 
     let selector = params.selector(&[])?;
     selector.validate().map_err(ApiError::bad)?;
     let selection = Selection::resolve(&app, &selector).await?;
-    let forgotten = end_alerts::forget_matching(&app.tasks, &selector).await;
-    let ended = end_alerts::end_matching(&app.tasks, selection.matcher(), &caller.author()).await?;
-    Ok(ok(&json!({"ended": ended, "forgotten": forgotten})))
+    let author = caller.author();
+    Ok(ok(&end_alerts::end(&app.tasks, selection.matcher(), Some(&selector), &author).await?))
 }
 
 async fn end_event(
@@ -106,13 +104,9 @@ pub(crate) async fn end_one(
     if known.is_empty() {
         return Err(unknown);
     }
-    end_alerts::end_matching(
-        &app.tasks,
-        |alert| {
-            alert.topic == topic && alert.id == id && rule.is_none_or(|rule| *alert.rule == *rule)
-        },
-        &caller.author(),
-    )
-    .await?;
+    let matches = |alert: &CurrentAlert| {
+        alert.topic == topic && alert.id == id && rule.is_none_or(|rule| *alert.rule == *rule)
+    };
+    end_alerts::end(&app.tasks, matches, None, &caller.author()).await?;
     Ok(())
 }

@@ -28,10 +28,7 @@ fn parse(params: &Params, now: Time) -> ApiResult<HistoryQuery> {
         let invalid = |noun, expected: &str| {
             ApiError::bad(format!("invalid {noun} {value:?}: expected {expected}"))
         };
-        let time = || {
-            let expected = "a duration such as 24h, or a time such as 2026-01-31T03:00:00Z";
-            parse_time(value, now).ok_or_else(|| invalid("time", expected))
-        };
+        let time = || parse_time(value, now).ok_or_else(|| invalid_time(value));
         match name {
             "since" => query.since = time()?,
             "until" => query.until = time()?,
@@ -43,6 +40,19 @@ fn parse(params: &Params, now: Time) -> ApiResult<HistoryQuery> {
         }
     }
     Ok(query)
+}
+
+/// Like [`parse_time`], for a parameter that may be empty.
+pub(crate) fn time_parameter(text: &str, now: Time) -> ApiResult<Option<Time>> {
+    if text.is_empty() {
+        return Ok(None);
+    }
+    parse_time(text, now).map(Some).ok_or_else(|| invalid_time(text))
+}
+
+fn invalid_time(text: &str) -> ApiError {
+    let expected = "a duration such as 24h, or a time such as 2026-01-31T03:00:00Z";
+    ApiError::bad(format!("invalid time {text:?}: expected {expected}"))
 }
 
 /// Parses a time, or a duration before `now`.

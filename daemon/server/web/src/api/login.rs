@@ -191,7 +191,10 @@ fn refuse(app: &App, caller: &Caller, needs: Needs, method: &Method, path: &str)
         (Identity::Anonymous, _) => {
             ("none", "unable to parse authentication credentials".to_owned())
         }
-        _ if is_page(path) => return Some(Denied("permission", error)),
+        _ if is_page(path) => {
+            let text = format!("permission denied for {}: {}", caller.name(), remedy(app, needs));
+            return Some(Denied("permission", ApiError::new(error.status, text)));
+        }
         (_, method) => {
             let privilege = match *method {
                 Method::GET | Method::HEAD => "read",
@@ -210,11 +213,19 @@ fn refuse(app: &App, caller: &Caller, needs: Needs, method: &Method, path: &str)
     Some(Denied(reason, ApiError::new(error.status, format!("{start}: {}", remedy(app, needs)))))
 }
 
+/// The error that makes a browser ask for a login, although the request needs none.
+pub(crate) fn prompt(app: &App) -> ApiError {
+    ApiError::new(StatusCode::UNAUTHORIZED, format!("log in as a user, or {}", use_token(app)))
+}
+
+fn use_token(app: &App) -> String {
+    format!("use the token in {} as the password", app.admin_access.token_file.display())
+}
+
 /// Says how to get a permission. It has no colon, because Chronograf shows only the text after the
 /// last one.
 fn remedy(app: &App, needs: Needs) -> String {
-    let token =
-        format!("use the token in {} as the password", app.admin_access.token_file.display());
+    let token = use_token(app);
     match needs.permission() {
         Some(permission) => format!(
             "this requires the {permission:?} permission; log in as a user who has it, {token}, or \

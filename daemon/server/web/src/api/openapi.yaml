@@ -107,25 +107,63 @@ paths:
           content: {application/json: {schema: {$ref: '#/components/schemas/History'}}}
         default: {$ref: '#/components/responses/Error'}
 
+  /kapacitor/v1/incident:
+    get:
+      operationId: getIncident
+      tags: [alerts]
+      summary: Get an incident and its timeline
+      description: Without the api permission, the timeline doesn't say what a rule edit changed.
+      x-permission: read
+      parameters:
+        - name: alert
+          in: query
+          required: true
+          description: The ID of the alert.
+          schema: {type: string}
+          example: 'cpu:host=db1'
+        - {name: task, in: query, description: The alert's task., schema: {type: string}}
+        - {name: topic, in: query, description: The alert's topic., schema: {type: string}}
+        - name: rule
+          in: query
+          description: Tells apart the alerts of rules that have the same default ID, as in the web UI's links.
+          schema: {type: string}
+        - name: at
+          in: query
+          description: Selects the last incident that had begun by this RFC 3339 timestamp, or duration before now. Defaults to the latest incident.
+          schema: {type: string}
+        - {name: format, in: query, description: Defaults to json., schema: {type: string, enum: [json, markdown]}}
+      responses:
+        '200':
+          description: OK
+          content:
+            application/json: {schema: {$ref: '#/components/schemas/Incident'}}
+            text/markdown: {schema: {type: string}}
+        default: {$ref: '#/components/responses/Error'}
+
   /kapacitor/v1/explain:
     get:
       operationId: explain
       tags: [alerts]
       summary: Explain why a task did or didn't send an alert
-      x-permission: api
+      description: Without the `api` permission, it only tells what happened to an existing alert and its notifications.
+      x-permission: read
       parameters:
         - name: task
           in: query
-          description: A task ID or, if there is no such task, an alert ID. Required unless `alert` is set.
+          description: A task ID or, if there is no such task, an alert ID. Required unless `alert` is set, or the matchers select one task or one current alert.
           schema: {type: string}
           example: cpu-high
         - name: alert
           in: query
-          description: An alert ID, as an alternative to `tag`. The alert may already have ended.
+          description: An alert ID, as an alternative to `match` and `tag`. The alert may have ended, or may never have fired.
           schema: {type: string}
+        - name: match
+          in: query
+          description: Matchers that select the series, such as `host=db* team!=web`.
+          schema: {type: array, items: {type: string}}
         - name: tag
           in: query
-          description: Tags in the form NAME=VALUE.
+          description: One matcher for a tag each. The value may contain spaces and commas.
           schema: {type: array, items: {type: string}}
           example: [host=db1]
         - name: wait
@@ -214,6 +252,7 @@ paths:
       operationId: acknowledge
       tags: [silences]
       summary: Acknowledge matching alerts, to stop reminders and escalation
+      description: An alert that is already acknowledged keeps its author and comment. An acknowledgement applies to all alerts with the same ID.
       x-permission: silence
       requestBody:
         required: true
@@ -2042,6 +2081,29 @@ components:
         group: {type: string, description: The group whose notification included the alert.}
         withdrawn: {type: boolean, description: True if the alert was not sent because it may have been a false positive.}
 
+    Incident:
+      type: object
+      required: [id, task, topic, level, message, start, end, timeline, unanswered]
+      properties:
+        id: {type: string}
+        task: {type: string}
+        topic: {type: string}
+        level: {$ref: '#/components/schemas/Level'}
+        message: {type: string, description: The message of the first event at the highest level.}
+        start: {type: string, format: date-time}
+        end: {type: string, format: date-time, nullable: true, description: Null while the incident lasts.}
+        timeline: {type: array, items: {$ref: '#/components/schemas/TimelineEntry'}, description: Oldest first.}
+        unanswered: {type: array, items: {type: string}, description: The members that did not respond.}
+
+    TimelineEntry:
+      type: object
+      required: [time, kind, text, notes]
+      properties:
+        time: {type: string, format: date-time}
+        kind: {type: string, enum: [level, notification, reminder, acknowledgement, silence, edit]}
+        text: {type: string}
+        notes: {type: array, items: {type: string}, description: 'For a change of level, the handlers that have not sent it, and why.'}
+
     Matchers:
       type: array
       items: {type: string}
@@ -2139,6 +2201,7 @@ components:
       required: [acknowledgements]
       properties:
         acknowledgements: {type: array, items: {$ref: '#/components/schemas/Acknowledgement'}}
+        kept: {type: array, items: {type: string}, description: 'After a POST, the IDs of the alerts that were already acknowledged.'}
 
     WithdrawnAcknowledgements:
       type: object

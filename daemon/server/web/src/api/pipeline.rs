@@ -9,7 +9,7 @@ use std::sync::Arc;
 use app::App;
 use app::status::problems::Problems;
 use axum::extract::{DefaultBodyLimit, MatchedPath, Request, State};
-use axum::http::{Extensions, HeaderMap};
+use axum::http::{Extensions, HeaderMap, Method};
 use axum::middleware::{Next, from_fn_with_state};
 use axum::response::{IntoResponse as _, Redirect, Response};
 use axum::{Extension, Router};
@@ -126,11 +126,18 @@ async fn routed(State(stages): State<Arc<Stages>>, request: Request, next: Next)
         let declines = request.headers().contains_key(DECLINES_EXEC);
         request.extensions_mut().insert(stages.app.exec_right.for_caller(&caller, declines));
         request.extensions_mut().insert(caller);
-        let checked =
-            accepted.map_or(Ok(()), |accepted| Params::from_uri(request.uri()).check(accepted));
+        let is_page = routes::is_page(request.uri().path()) && request.method() != Method::OPTIONS;
+        let checked = match accepted {
+            Some(accepted) => Params::from_uri(request.uri()).check(accepted),
+            // This may be the address that a form is sent to.
+            None if is_page => Err(ApiError::no_page()),
+            None => Ok(()),
+        };
+        let error_page = stages.error_page;
         async move {
             match checked {
                 Ok(()) => next.run(request).await,
+                Err(error) if is_page => error_page(error),
                 Err(error) => error.into_response(),
             }
         }

@@ -45,6 +45,10 @@ impl ApiError {
         Self::missing("Not Found")
     }
 
+    pub(crate) fn no_page() -> Self {
+        Self::missing("there is no page at this address")
+    }
+
     /// Renders the error on one line, as the original does for login errors.
     pub(super) fn compact(self) -> Response {
         let body = json::compact(&json!({"error": self.text, "message": self.text}));

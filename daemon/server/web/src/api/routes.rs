@@ -17,8 +17,8 @@ use super::request::Accepted;
 use super::response::ApiError;
 use super::{
     acknowledgements, alerts, apply, cluster, config, debug_vars, doctor, explain, history,
-    influxdb_query, logs, managed, metrics, problems, recordings, server, service_tests, silences,
-    storage, tasks, topics, users, write,
+    incident, influxdb_query, logs, managed, metrics, problems, recordings, server, service_tests,
+    silences, storage, tasks, topics, users, write,
 };
 
 pub struct Route {
@@ -85,7 +85,7 @@ pub(super) fn all() -> Vec<Route> {
 
 /// True for the paths of the status page.
 pub(super) fn is_page(path: &str) -> bool {
-    path == "/" || path.starts_with("/ui/")
+    matches!(path, "/" | "/ui") || path.starts_with("/ui/")
 }
 
 /// The routes below `/kapacitor/v1`.
@@ -114,7 +114,9 @@ fn v1() -> impl Iterator<Item = Route> {
         route("POST /acknowledgements", Silence, acknowledgements::create).only(&[]),
         route("DELETE /acknowledgements", Silence, acknowledgements::delete),
         route("GET /history", Read, history::get),
-        route("GET /explain", Api, explain::get).only(&["task", "alert", "tag", "wait", "at"]),
+        route("GET /incident", Read, incident::get).only(&incident::PARAMETERS),
+        route("GET /explain", Read, explain::get)
+            .only(&["task", "alert", "match", "tag", "wait", "at"]),
         route("GET /cluster", Read, cluster::get).only(&[]),
         route("GET /cluster/check", Read, check).only(&["member"]),
         route("POST /cluster/confirmation", Admin, cluster::confirm).only(&[]),

@@ -3,52 +3,50 @@
 //! `range=week` changes the range of the plot. `rule` tells apart the alerts of rules that have the
 //! same default ID.
 
-mod story;
 mod timeline;
 mod told;
 mod values;
 
 use alert::{AnonymousTopic, CurrentAlert, Level};
 use app::App;
-use axum::Extension;
+use app::status::alerts::AlertSnapshot;
+use app::status::incidents::story::Story;
 use axum::response::Redirect;
 use dataplane::definition::TaskDefinition;
 use maud::{Html, html};
 use model::Time;
 use notify::{Acknowledgement, AlertRecord};
-use platform::access::auth::permissions::{Caller, Identity, Needs};
-use platform::system::clock;
+use platform::access::auth::permissions::Needs;
 use rules::inspect::overview::{InspectionRequest, TaskInspection};
 use tokio::task::block_in_place;
 
-use self::story::Story;
 use self::timeline::timeline;
 use self::told::told;
 use self::values::{Values, has_no_numbers, parse_range, read_plot};
-use super::incidents_view::{incident_address, time_parameter};
+use super::acknowledging::{self, Submitted};
+use super::incidents_view::incident_address;
 use super::layout::{self, Tab, card, task_address};
 use super::level_strip::{DAY, strip};
 use super::rows::{headline, silence_address};
 use super::text::{
     LINE, NAME, PARAGRAPH, address, badge, cut, exact_tag, literal, moment, pair, period,
 };
+use super::viewer::Viewer;
 use super::{PageResult, form, inspect_task};
 use crate::api::request::Params;
-use crate::api::{AppState, acknowledgements, alerts};
+use crate::api::{AppState, alerts, incident};
 
 /// Tags, handlers, and deliveries per event, that are shown.
 const MAX_ITEMS: usize = 20;
 
-pub(super) async fn show(app: AppState, caller: Extension<Caller>, params: Params) -> PageResult {
-    let at = time_parameter(params.get("at"), clock::now())?.unwrap_or(Time(i64::MAX));
+pub(super) async fn show(app: AppState, viewer: Viewer, params: Params) -> PageResult {
     let range = parse_range(params.get("range"))?;
-    let story =
-        Story::read(&app, params.get("topic"), params.get("id"), params.get("rule"), at).await?;
+    let story = incident::find(&app, params.get("id"), &params).await?;
     let task = app.tasks.task(&story.alert.origin.task).map(|(task, _)| task);
     let task = task.as_ref();
     let (inspection, plot) =
         tokio::join!(inspect(&app, &story), read_plot(&app, &story, task, range));
-    let shows_script = caller.has(Needs::Api);
+    let shows_script = viewer.caller.has(Needs::Api);
     let modified = task.map(|task| task.modified);
     let has_no_numbers = !story.is_firing
         && task.is_some_and(|task| block_in_place(|| has_no_numbers(&app, &story, task)));
@@ -61,16 +59,13 @@ pub(super) async fn show(app: AppState, caller: Extension<Caller>, params: Param
         has_no_numbers,
         shows_script,
     };
-    // The button asks an anonymous reader to log in.
-    let may_explain = shows_script || matches!(caller.identity, Identity::Anonymous);
     let range_address = |range: &str| {
         let incident = ["topic", "id", "rule", "at"].map(|name| (name, params.get(name)));
         address("alert", incident.into_iter().chain([("range", range)]))
     };
-    let token = form::token_field(&app, &caller).await?;
     let content = block_in_place(|| {
         html! {
-            (heading(&app, &story, task.is_some() && may_explain, &token))
+            (heading(&app, &story, task.is_some(), &viewer))
             @if let Some(since) = inspection.no_data_since {
                 p #no-data .notice .warning { "No data since " (moment(since)) ", so this alert cannot recover." }
             }
@@ -83,43 +78,43 @@ pub(super) async fn show(app: AppState, caller: Extension<Caller>, params: Param
                 div {
                     @if let Some(levels) = last_day(&story, task) { (card("Last 24 hours", &strip(&levels, story.now))) }
                     (card("About", &about(&story, !values.is_deadman())))
-                    @if story.is_firing { (card("End this alert", &end_form(&story.alert, &token))) }
+                    @if story.is_firing && viewer.may(Needs::Api) { (card("End this alert", &end_form(&story.alert, &viewer))) }
+                    @else if story.is_firing { p { (viewer.login_link(Needs::Api, "end this alert")) } }
                 }
             }
         }
     });
-    layout::page(&app, Tab::Incidents, &headline(&story.alert), content).await
+    layout::page(&app, &viewer, Tab::Incidents, &headline(&story.alert), content).await
 }
 
 /// `POST /ui/end-alert`
 pub(super) async fn end(
     app: AppState,
-    caller: Extension<Caller>,
+    viewer: Viewer,
     body: form::Submission,
 ) -> PageResult<Redirect> {
-    let fields = form::read(&app, &caller, &body).await?;
+    let fields = form::read(&app, &viewer.caller, &body).await?;
     let [topic, id, rule] = ["topic", "id", "rule"].map(|name| fields.get(name));
-    alerts::end_one(&app, &caller, topic.into(), id.into(), Some(rule)).await?;
+    alerts::end_one(&app, &viewer.caller, topic.into(), id.into(), Some(rule)).await?;
     Ok(Redirect::to("alerts"))
 }
 
 /// `POST /ui/acknowledge`
 pub(super) async fn acknowledge(
     app: AppState,
-    caller: Extension<Caller>,
+    viewer: Viewer,
     body: form::Submission,
-) -> PageResult<Redirect> {
-    let fields = form::read(&app, &caller, &body).await?;
-    let ids = [fields.get("id").into()].into();
-    if fields.get("undo").is_empty() {
-        acknowledgements::add(&app, &caller, ids, "", "").await?;
-    } else {
-        acknowledgements::remove(&app, ids).await?;
-    }
-    Ok(Redirect::to(&address(
-        "alert",
-        ["topic", "id", "rule"].map(|name| (name, fields.get(name))),
-    )))
+) -> PageResult {
+    let fields = form::read(&app, &viewer.caller, &body).await?;
+    let name = ["topic", "id", "rule"].map(|name| (name, fields.get(name)));
+    let snapshot = AlertSnapshot::take(&app).await?;
+    let is_meant = |alert: &CurrentAlert| {
+        [&*alert.topic, &*alert.id, &*alert.rule] == name.map(|(_, value)| value)
+    };
+    let selected = block_in_place(|| snapshot.matching(is_meant));
+    let back = address("alert", name);
+    let form = Submitted { viewer: &viewer, fields: &fields, action: "acknowledge", back };
+    acknowledging::submit(&app, form, &snapshot, &selected).await
 }
 
 /// A task knows only about the alerts that are firing or inhibited.
@@ -155,7 +150,7 @@ fn last_day(story: &Story, task: Option<&TaskDefinition>) -> Option<Vec<(Time, L
     Some(changes)
 }
 
-fn heading(app: &App, story: &Story, offers_explain: bool, token: &Html) -> Html {
+fn heading(app: &App, story: &Story, offers_explain: bool, viewer: &Viewer) -> Html {
     let Story { alert, now, is_firing, .. } = story;
     let active = story.present.silences.iter().filter(|silence| silence.is_active(*now));
     let silence = active
@@ -177,9 +172,13 @@ fn heading(app: &App, story: &Story, offers_explain: bool, token: &Html) -> Html
                     a #dashboard .button href=(cut(link, 4 * PARAGRAPH)) rel="noreferrer" { "Dashboard" }
                 }
                 @if offers_explain { a #why .button href=(explain_address(story)) { "Explain" } }
-                @if *is_firing { (acknowledge_form(alert, story.acknowledgement().is_some(), token)) }
-                @if silence.is_none() {
-                    a #silence .button .primary[*is_firing] href=(silence_address(alert)) { "Silence" }
+                @if viewer.may(Needs::Silence) {
+                    @if silence.is_none() {
+                        a #silence .button .primary[*is_firing] href=(silence_address(alert)) { "Silence" }
+                    }
+                    @if *is_firing { (acknowledge_form(alert, story.acknowledgement().is_some(), viewer)) }
+                } @else if *is_firing {
+                    (viewer.login_link(Needs::Silence, "acknowledge"))
                 }
             }
         }
@@ -245,36 +244,39 @@ fn explain_address(story: &Story) -> String {
     address("explain", [("task", &**task), ("alert", id), ("at", &time.to_string())])
 }
 
-fn acknowledge_form(alert: &CurrentAlert, is_acknowledged: bool, token: &Html) -> Html {
+fn acknowledge_form(alert: &CurrentAlert, is_acknowledged: bool, viewer: &Viewer) -> Html {
     html! {
         form #acknowledge method="post" action="acknowledge" {
-            (token)
-            input type="hidden" name="topic" value=(alert.topic);
-            input type="hidden" name="id" value=(alert.id);
-            input type="hidden" name="rule" value=(alert.rule);
+            (alert_fields(alert, viewer))
             @if is_acknowledged {
-                input type="hidden" name="undo" value="true";
-                button .button { "Unacknowledge" }
+                button .button name="change" value="unacknowledge" { "Unacknowledge" }
             } @else {
+                (form::comment_field("comment"))
                 button .button { "Acknowledge" }
             }
         }
     }
 }
 
-fn end_form(alert: &CurrentAlert, token: &Html) -> Html {
+fn end_form(alert: &CurrentAlert, viewer: &Viewer) -> Html {
     html! {
         form #end method="post" action="end-alert" {
             p .meta {
-                "Use this if the host is gone for good. Handlers receive a recovery event. The alert "
-                "fires again if its condition is still true for the next point."
+                "Handlers receive a recovery event. The alert fires again if its condition is still "
+                "true for the next point. To retire a whole host, click its tag, and then End."
             }
-            (token)
-            input type="hidden" name="topic" value=(alert.topic);
-            input type="hidden" name="id" value=(alert.id);
-            input type="hidden" name="rule" value=(alert.rule);
+            (alert_fields(alert, viewer))
             p { button .button { "End alert" } }
         }
+    }
+}
+
+fn alert_fields(alert: &CurrentAlert, viewer: &Viewer) -> Html {
+    html! {
+        (viewer.token_field())
+        input type="hidden" name="topic" value=(alert.topic);
+        input type="hidden" name="id" value=(alert.id);
+        input type="hidden" name="rule" value=(alert.rule);
     }
 }
 
@@ -282,7 +284,11 @@ fn about(story: &Story, shows_fields: bool) -> Html {
     let Story { alert, incident, is_firing, .. } = story;
     let origin = &alert.origin;
     // The details and the annotations are those of the alert's last event.
-    let details = if *is_firing { plain_details(&story.present.details) } else { String::new() };
+    let details = if *is_firing {
+        plain_details(&cut(&story.present.details, PARAGRAPH))
+    } else {
+        String::new()
+    };
     let (label, event) = if *is_firing {
         ("Latest fields", incident.records().iter().rfind(|record| !record.fields.is_empty()))
     } else {

@@ -8,9 +8,10 @@ use app::status::problems::{ClusterProblem, Idle, Problems};
 use axum::Extension;
 use client::alerts::AlertState;
 use maud::{Html, html};
-use model::Time;
+use member::Member;
+use model::{Str, Time};
 use notify::Selector;
-use platform::access::auth::permissions::Caller;
+use platform::access::auth::permissions::Needs;
 
 use super::filter::AlertFilter;
 use super::groups::{GroupedBy, Grouping, ListedGroup, TagCounts};
@@ -19,6 +20,7 @@ use super::rows::{group_row, incomplete_notice};
 use super::text::{
     NAME, PARAGRAPH, address, count, cut, element_id, level_word, number, pair, period, term,
 };
+use super::viewer::Viewer;
 use super::{PageResult, bulk_actions, form, selected_rows};
 use crate::api::AppState;
 use crate::api::request::Params;
@@ -33,9 +35,17 @@ const MAX_CHOICES: usize = 20;
 /// are firing.
 const FLOOD: usize = 10;
 
+/// What is wrong with the cluster itself.
+struct ClusterHealth {
+    problems: Vec<ClusterProblem>,
+    /// The API addresses of the members that are down.
+    down: Vec<Str>,
+    idle: Option<Idle>,
+}
+
 pub(super) async fn show(
     app: AppState,
-    caller: Extension<Caller>,
+    viewer: Viewer,
     problems: Extension<Arc<Problems>>,
     params: Params,
 ) -> PageResult {
@@ -47,22 +57,26 @@ pub(super) async fn show(
     if filter.state.is_some_and(AlertState::is_held) {
         snapshot.ask_tasks(&app, &selector).await;
     }
-    let token = form::token_field(&app, &caller).await?;
-    let idle = problems.idle(&app);
-    let render = || render(&snapshot, &problems.all(), idle, &filter, &selection, &params, &token);
+    let members = app.member.look(Member::cluster_view).await?.members.into_iter();
+    let down = members.filter(|member| !member.status.is_active());
+    let health = ClusterHealth {
+        problems: problems.all(),
+        down: down.map(|member| member.addresses.api).collect(),
+        idle: problems.idle(&app),
+    };
+    let render = || render(&snapshot, health, &filter, &selection, &params, &viewer);
     let (title, content) = tokio::task::block_in_place(render);
-    layout::page(&app, Tab::Alerts, &title, content).await
+    layout::page(&app, &viewer, Tab::Alerts, &title, content).await
 }
 
 /// Returns the title and the content.
 fn render(
     snapshot: &AlertSnapshot,
-    problems: &[ClusterProblem],
-    idle: Option<Idle>,
+    ClusterHealth { problems, down, idle }: ClusterHealth,
     filter: &AlertFilter,
     selection: &Selection,
     params: &Params,
-    token: &Html,
+    viewer: &Viewer,
 ) -> (String, Html) {
     let now = snapshot.now;
     let all = snapshot.listed(&Selection::default());
@@ -79,24 +93,28 @@ fn render(
     let from = first_row(params, groups.len());
 
     let idle = if firing.is_empty() { idle } else { None };
-    let title = headline(&firing, problems.len(), idle);
+    // A member that has just gone down is not yet among the problems.
+    let problem_count = problems.len().max(down.len());
+    let title = headline(&firing, problem_count, idle);
     let tone = match firing.first() {
         Some(worst) => level_word(worst.alert.level),
-        None if !problems.is_empty() => "warning",
+        None if problem_count > 0 => "warning",
         None if idle.is_some() => "info",
         None => "ok",
     };
 
+    let may_silence = viewer.may(Needs::Silence);
     let content = html! {
         div #headline .(tone) role="status" {
             h1 { (title) }
             @if let Some(idle) = idle { p .sentence { (idle.text()) "; " (idle.remedy()) "." } }
             p { (explanation(&firing, silenced)) }
         }
-        @if !problems.is_empty() { (problem_list(problems, now)) }
+        @if !down.is_empty() { (down_notice(&down)) }
+        @if !problems.is_empty() { (problem_list(&problems, now)) }
         (incomplete_notice(snapshot))
         (controls(filter, &matching, &tags, best))
-        (bulk_actions::buttons(filter, selection, &shown, token))
+        (bulk_actions::buttons(filter, selection, &matching, viewer))
         div #list {
             @if groups.is_empty() {
                 p .card .empty {
@@ -104,11 +122,11 @@ fn render(
                     @else { "No " (chip_name(filter)) " alerts." }
                 }
             } @else {
-                @let rows = groups[from..].iter().map(|group| group_row(group, filter, now));
+                @let rows = groups[from..].iter().map(|group| group_row(group, filter, may_silence, now));
                 (paged(rows, from, groups.len(), &filter.address()))
             }
         }
-        @if shown.iter().any(ListedAlert::is_active) { (selected_rows::controls(filter, best, token)) }
+        @if may_silence && shown.iter().any(ListedAlert::is_active) { (selected_rows::controls(filter, best, viewer)) }
     };
     (title, content)
 }
@@ -146,6 +164,16 @@ fn explanation(firing: &[ListedAlert<'_>], silenced: usize) -> Html {
             _ if !firing.is_empty() => {}
             _ if silenced > 0 => { "Nothing is firing, apart from " (count(silenced, "silenced alert")) "." }
             _ => "Nothing is firing.",
+        }
+    }
+}
+
+/// It stands apart from the list of problems, which is folded and has a limit.
+fn down_notice(down: &[Str]) -> Html {
+    html! {
+        p #down .notice .critical {
+            a href="members" { (count(down.len(), "member")) @if down.len() == 1 { " is" } @else { " are" } " down" }
+            ": " (cut(&down.join(", "), PARAGRAPH))
         }
     }
 }

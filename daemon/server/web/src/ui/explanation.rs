@@ -1,14 +1,15 @@
 //! The card on a task's page that answers "why did it fire, or not?" for a series or an alert.
 
 use app::App;
-use app::explain::explain;
 use client::explain::{Cause, Explanation, Verdict, split_times};
 use maud::{Html, html};
-use model::Time;
+use platform::access::auth::permissions::{Caller, Needs};
 
 use super::layout::card;
 use super::text::{LINE, PARAGRAPH, address, cut, moment};
-use crate::api::explain::{parse_at, parse_question};
+use super::time_field;
+use super::viewer::Viewer;
+use crate::api::explain::{self, parse_at};
 use crate::api::request::Params;
 use crate::api::response::ApiResult;
 
@@ -20,25 +21,33 @@ const WAIT: &str = "12s";
 const FIELD_FORMAT: &str = "%Y-%m-%dT%H:%M:%S";
 
 /// The form, and the answer if there is one.
-pub(super) fn explanation_card(task: &str, params: &Params, answer: &Html) -> Html {
+pub(super) fn explanation_card(
+    caller: &Caller,
+    task: &str,
+    params: &Params,
+    answer: &Html,
+) -> Html {
     let at = parse_at(&asked_time(params)).ok().flatten();
     let at = at.map(|at| at.to_timestamp().strftime(FIELD_FORMAT).to_string());
+    let may_see_series = caller.has(Needs::Api);
     let content = html! {
         (answer)
         form #explain action="explain" {
             input type="hidden" name="task" value=(task);
+            @if may_see_series {
+                label {
+                    span .label { "Matchers" }
+                    input name="tags" value=(cut(params.get("tags"), PARAGRAPH)) placeholder="host=db1 path=/var*"
+                        autocapitalize="off" autocomplete="off";
+                }
+            }
             label {
-                span .label { "Series tags" }
-                input name="tags" value=(cut(params.get("tags"), PARAGRAPH)) placeholder="host=db1, path=/"
+                span .label { @if may_see_series { "Or an alert ID" } @else { "Alert ID" } }
+                input name="alert" value=(cut(params.get("alert"), PARAGRAPH)) required[!may_see_series]
                     autocapitalize="off" autocomplete="off";
             }
             label {
-                span .label { "Or an alert ID" }
-                input name="alert" value=(cut(params.get("alert"), PARAGRAPH))
-                    autocapitalize="off" autocomplete="off";
-            }
-            label {
-                span .label { "Time in the past (optional)" noscript { ", in UTC" } }
+                span .label { "Time in the past (optional)" (time_field::zone_note()) }
                 input type="datetime-local" step="1" name="at" data-time value=[at];
             }
             p { button .button { "Explain" } }
@@ -47,21 +56,19 @@ pub(super) fn explanation_card(task: &str, params: &Params, answer: &Html) -> Ht
     card("Why did or didn't it fire?", &content)
 }
 
-/// Only for callers with the permission `api`.
-pub(super) async fn ask(app: &App, params: &Params) -> ApiResult<Explanation> {
-    let tags = params.get("tags").split(',').map(str::trim).filter(|term| !term.is_empty());
-    Ok(explain(app, parse_question(params, tags, &asked_time(params))?).await?)
+pub(super) async fn ask(app: &App, caller: &Caller, params: &Params) -> ApiResult<Explanation> {
+    let matchers = Some(params.get("tags").trim()).filter(|text| !text.is_empty());
+    let matchers = Vec::from_iter(matchers.map(|text| ("match", text)));
+    explain::ask(app, caller, params, matchers, &asked_time(params)).await
 }
 
-/// Without `page.js`, the form sends a time that has no zone, and perhaps no seconds.
+/// The time that the date picker has sent, or else the text of the address, such as `3h`.
 fn asked_time(params: &Params) -> String {
     let text = params.get("at");
-    let with_zone = [format!("{text}Z"), format!("{text}:00Z")];
-    let found = with_zone.into_iter().find(|time| time.parse::<Time>().is_ok());
-    found.unwrap_or_else(|| text.to_owned())
+    time_field::parse(text).map_or_else(|| text.to_owned(), |time| time.to_string())
 }
 
-pub(super) fn answer(params: &Params, result: &ApiResult<Explanation>) -> Html {
+pub(super) fn answer(viewer: &Viewer, params: &Params, result: &ApiResult<Explanation>) -> Html {
     let Explanation { task, verdict, series, notes, waits_for } = match result {
         Ok(explanation) => explanation,
         Err(error) => {
@@ -91,6 +98,7 @@ pub(super) fn answer(params: &Params, result: &ApiResult<Explanation>) -> Html {
             @if let Some(missing) = waits_for {
                 p { a href=(address("explain", longer)) { "Wait for " (missing) } }
             }
+            @if !viewer.caller.has(Needs::Api) { p { (viewer.login_link(Needs::Api, "see the cause")) } }
         }
     }
 }

@@ -6,6 +6,9 @@
 //! A browser that has asked for a login sends the form again, with the token of the anonymous
 //! user. Anyone can get that token, so it counts for another user only if the request has an
 //! `Origin`, which `api::frame` has checked.
+//!
+//! Each rendering of a page has another token. So two equal submissions are one form that was sent
+//! twice, and [`Submission::id`] lets an action recognize that on any member.
 
 use app::App;
 use axum::body::Bytes;
@@ -18,9 +21,10 @@ use maud::{Html, html};
 use model::{Duration, Time};
 use platform::access::auth::permissions::Caller;
 use platform::system::clock;
-use ring::hmac;
+use ring::{digest, hmac};
 
 use super::PageResult;
+use crate::api::acknowledgements;
 use crate::api::request::Params;
 use crate::api::response::ApiError;
 
@@ -41,10 +45,17 @@ impl<State: Send + Sync> FromRequest<State> for Submission {
     }
 }
 
-/// The hidden field with the token.
-pub(super) async fn token_field(app: &App, caller: &Caller) -> PageResult<Html> {
-    let token = sign(&signing_key(app).await?, caller.name(), clock::now().plus(VALIDITY));
-    Ok(html! { input type="hidden" name="token" value=(token); })
+impl Submission {
+    /// A UUID for the thing with this index that the form creates.
+    pub(super) fn id(&self, index: usize) -> String {
+        let hash = digest::digest(&digest::SHA256, &[&index.to_le_bytes(), &*self.body].concat());
+        let bytes = *hash.as_ref().first_chunk().expect("the hash has 32 bytes");
+        uuid::Builder::from_random_bytes(bytes).into_uuid().to_string()
+    }
+}
+
+pub(super) async fn token(app: &App, caller: &Caller) -> PageResult<String> {
+    Ok(sign(&signing_key(app).await?, caller.name(), clock::now().plus(VALIDITY)))
 }
 
 pub(super) fn hidden_fields(fields: &[(&str, String)]) -> Html {
@@ -54,7 +65,7 @@ pub(super) fn hidden_fields(fields: &[(&str, String)]) -> Html {
 /// The comment of an acknowledgement or a silence.
 pub(super) fn comment_field(id: &str) -> Html {
     html! {
-        input id=(id) name="comment" maxlength="250" aria-label="Comment" placeholder="Comment (optional)"
+        input id=(id) name="comment" maxlength=(acknowledgements::MAX_TEXT) aria-label="Comment" placeholder="Comment (optional)"
             autocomplete="off";
     }
 }

@@ -1,37 +1,37 @@
 //! Lists of incidents: `/ui/incidents` for a time range, and `/ui/message` for those that one
 //! message of a group has reported.
 
+mod time_range;
+
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-use alert::{AnonymousTopic, CurrentAlert, HandlerName, Level};
+use alert::{CurrentAlert, HandlerName, Level};
 use app::App;
+use app::status::alerts::AlertSnapshot;
 use app::status::incidents;
-use axum::Extension;
-use axum::response::Redirect;
-use engine::Hold;
+use app::status::incidents::inhibited::InhibitedAlerts;
+use app::status::incidents::range::{self, FoundIncidents, MAX_RECORDS};
 use maud::{Html, html};
 use member::Member;
 use model::{Duration, Str, Time};
 use notify::{AlertRecord, History, Incident, IncidentQuery, IncidentScope, Selector};
-use platform::access::auth::permissions::Caller;
+use platform::access::auth::permissions::Needs;
 use platform::system::clock;
-use rules::inspect;
 
+use self::time_range::TimeRange;
+use super::acknowledging::{self, Submitted};
 use super::filter::parse_selector;
 use super::layout::{self, Tab, card, first_row, paged};
-use super::level_strip::DAY;
 use super::text::{
     LINE, NAME, address, badge, count, cut, element_id, literal, moment, number, period,
 };
+use super::viewer::Viewer;
 use super::{PageResult, form};
-use crate::api::history::parse_time;
+use crate::api::AppState;
+use crate::api::history::time_parameter;
 use crate::api::request::Params;
 use crate::api::response::{ApiError, ApiResult};
-use crate::api::{AppState, acknowledgements};
-
-/// Records that are read from the history. Most incidents have two or three.
-const MAX_RECORDS: usize = 5_000;
 
 /// Rules that are ranked.
 const MAX_RULES: usize = 8;
@@ -41,11 +41,6 @@ const MAX_RULES: usize = 8;
 const BURST: usize = 5;
 const BURST_PAUSE: Duration = Duration::from_secs(5 * 60);
 
-/// The values of `since` that are offered, with their labels.
-const RANGES: [(&str, &str); 4] =
-    [("12h", "12 hours"), ("24h", "24 hours"), ("7d", "7 days"), ("30d", "30 days")];
-const DEFAULT_RANGE: &str = "24h";
-
 struct Listed {
     incident: Incident,
     topic: Str,
@@ -54,28 +49,6 @@ struct Listed {
     is_acknowledged: bool,
     /// True if no message is recorded, but one may have been sent by a member that is gone.
     may_have_notified: bool,
-}
-
-/// The inhibited alerts, by task and ID. They aren't in any topic, so only their tasks know them.
-pub(super) struct InhibitedAlerts(BTreeMap<(Str, Str), CurrentAlert>);
-
-impl InhibitedAlerts {
-    /// Asks the tasks of these incidents.
-    pub(super) async fn read(app: &App, incidents: &[&Incident]) -> Self {
-        let open = incidents.iter().filter(|incident| incident.end().is_none());
-        let tasks: BTreeSet<_> = open.map(|incident| incident.first().task.to_string()).collect();
-        let tasks = Vec::from_iter(tasks);
-        let live = inspect::alerts::read(&app.tasks, &tasks, &Selector::default()).await;
-        let inhibited = live.held.into_iter().filter(|held| held.hold == Hold::Inhibited);
-        let with_key = |alert: CurrentAlert| ((alert.origin.task.clone(), alert.id.clone()), alert);
-        Self(inhibited.map(|held| with_key(held.alert)).collect())
-    }
-
-    /// True if the incident would be firing now, but another alert inhibits it.
-    pub(super) fn contains(&self, incident: &Incident) -> bool {
-        let AlertRecord { task, id, .. } = incident.first();
-        self.0.get(&(task.clone(), id.clone())).is_some_and(|alert| incident.is_firing_as(alert))
-    }
 }
 
 /// The incidents that one message of a group has reported, with their present states.
@@ -92,7 +65,9 @@ impl ReportedIncidents {
         let query = IncidentQuery { scope, since: Time(i64::MIN), around: at, limit: MAX_RECORDS };
         let (mut history, _) = incidents::read(app, query).await?;
         let all = Incident::split(std::mem::take(&mut history.history));
-        let listed = with_states(app, Incident::reported_by_message(all, group, at)).await?;
+        let reported = Incident::reported_by_message(all, group, at).into_iter();
+        let with_topic = |one: Incident| (one.topic().cloned().unwrap_or_default(), one);
+        let listed = with_states(app, reported.map(with_topic).collect()).await?;
         Ok(Self { listed, history })
     }
 
@@ -102,56 +77,40 @@ impl ReportedIncidents {
     }
 
     pub(super) fn firing_ids(&self) -> BTreeSet<Str> {
-        self.ids(|listed| listed.is_firing)
+        self.firing().map(|listed| listed.incident.first().id.clone()).collect()
     }
 
-    /// The acknowledgements of others stay as they are.
-    fn ids_to_acknowledge(&self) -> BTreeSet<Str> {
-        self.ids(|listed| listed.is_firing && !listed.is_acknowledged)
-    }
-
-    fn ids(&self, is_wanted: impl Fn(&Listed) -> bool) -> BTreeSet<Str> {
-        let wanted = self.listed.iter().filter(|listed| is_wanted(listed));
-        wanted.map(|listed| listed.incident.first().id.clone()).collect()
+    fn firing(&self) -> impl Iterator<Item = &Listed> {
+        self.listed.iter().filter(|listed| listed.is_firing)
     }
 }
 
-/// `GET /ui/incidents?since=24h&until=…&SELECTOR`
-pub(super) async fn show(app: AppState, params: Params) -> PageResult {
+/// `GET /ui/incidents?SELECTOR`, with the parameters of a [`TimeRange`].
+pub(super) async fn show(app: AppState, viewer: Viewer, params: Params) -> PageResult {
     let now = clock::now();
-    let range = Some(params.get("since")).filter(|text| !text.is_empty()).unwrap_or(DEFAULT_RANGE);
-    let since = time_parameter(range, now)?.unwrap_or(now);
-    let until = time_parameter(params.get("until"), now)?;
+    let time_range = TimeRange::parse(&params, now)?;
+    let TimeRange { since, until, .. } = time_range;
     let selector = parse_selector(&params)?;
 
-    let query = IncidentQuery {
-        scope: IncidentScope::Selected(selector.at_any_level()),
-        // An incident that has ended in the range may have begun before it.
-        since: since.minus(DAY),
-        around: until.unwrap_or(now),
-        limit: MAX_RECORDS,
-    };
-    let (mut history, _) = incidents::read(&app, query).await?;
-    let mut found = Incident::split(std::mem::take(&mut history.history));
+    let FoundIncidents { mut incidents, history } =
+        range::read(&app, &selector, since, until.unwrap_or(now)).await?;
     let asked = since..=until.unwrap_or(Time(i64::MAX));
-    found.retain(|incident| {
-        incident.has_news_in(&asked)
+    incidents.retain(|(_, incident)| {
+        incident.is_in_range(&asked, incident.end().is_none())
             && incident.end() != Some(incident.start)
             && selector.allows_level(incident.peak().level)
     });
-    let listed = with_states(&app, found).await?;
+    let mut listed = with_states(&app, incidents).await?;
+    let is_ongoing = |one: &Listed| (one.is_firing || one.is_inhibited) && since <= now;
+    listed.retain(|one| one.incident.is_in_range(&asked, is_ongoing(one)));
 
-    let link = |selector: &Selector, since: &str, until: &str| {
-        let parameters = selector.parameters();
-        let parameters = parameters.iter().map(|(name, value)| (*name, &**value));
-        address("incidents", [("since", since), ("until", until)].into_iter().chain(parameters))
-    };
+    let link = |selector: &Selector| time_range.address(selector);
     let task_selector = |task: &str| Selector { task: literal(task), ..selector.clone() };
     let rows = if selector.task.is_empty() { bursts(&listed) } else { singles(&listed) };
     let row = |row: &Vec<&Listed>| match &row[..] {
         [newest, .., oldest] => {
-            let [since, until] = [oldest, newest].map(|listed| listed.incident.start.to_string());
-            burst_row(row, &link(&task_selector(&newest.incident.first().task), &since, &until))
+            let starts = TimeRange::between(oldest.incident.start, newest.incident.start);
+            burst_row(row, &starts.address(&task_selector(&newest.incident.first().task)))
         }
         _ => incident_row(row[0], now),
     };
@@ -159,41 +118,28 @@ pub(super) async fn show(app: AppState, params: Params) -> PageResult {
 
     let content = html! {
         div { h1 { "Incidents" } p #summary .meta { (summary(&listed, since, until)) } }
-        nav .chips aria-label="Time ranges" {
-            @for (value, label) in RANGES {
-                a .chip href=(link(&selector, value, "")) aria-current=[(value == range).then_some("true")] { (label) }
-            }
-            @if !selector.is_empty() {
-                a .chip .term href=(link(&Selector::default(), range, params.get("until"))) {
-                    span .unseen { "Remove filter " } (cut(&selector.to_string(), NAME)) span aria-hidden="true" { " ×" }
-                }
-            }
-        }
+        (time_range.controls(&selector))
         (incomplete_notice(&history))
         @if listed.is_empty() { p .card .empty { "No incidents in this time range." } }
         @else {
             div .columns .ranking-first {
-                (card("Noisiest rules", &ranking(&listed, |task| link(&task_selector(task), range, params.get("until")))))
+                (card("Noisiest rules", &ranking(&listed, |task| link(&task_selector(task)))))
                 section #list aria-label="Incidents" {
-                    (paged(rows[from..].iter().map(row), from, rows.len(), &link(&selector, range, params.get("until"))))
+                    (paged(rows[from..].iter().map(row), from, rows.len(), &link(&selector)))
                 }
             }
         }
     };
-    layout::page(&app, Tab::Incidents, "Incidents", content).await
+    layout::page(&app, &viewer, Tab::Incidents, "Incidents", content).await
 }
 
 /// `GET /ui/message?topic=…&id=…&at=…`: `id` is that of a group, and `at` the time of the message.
-pub(super) async fn show_message(
-    app: AppState,
-    caller: Extension<Caller>,
-    params: Params,
-) -> PageResult {
+pub(super) async fn show_message(app: AppState, viewer: Viewer, params: Params) -> PageResult {
     let now = clock::now();
     let (topic, id) = (params.get("topic"), params.get("id"));
     let at = time_parameter(params.get("at"), now)?.unwrap_or(now);
     let reported = ReportedIncidents::read(&app, topic, id, at).await?;
-    let open = reported.ids_to_acknowledge().len();
+    let open = reported.firing().filter(|listed| !listed.is_acknowledged).count();
     let ReportedIncidents { mut listed, history } = reported;
     listed.sort_by_cached_key(|listed| {
         let peak = listed.incident.peak();
@@ -205,7 +151,6 @@ pub(super) async fn show_message(
     let firing = listed.iter().filter(|listed| listed.is_firing).count();
     // Once the incidents of this message are over, the group's alerts are another story.
     let has_actions = firing > 0 || (listed.is_empty() && is_group_firing);
-    let token = form::token_field(&app, &caller).await?;
     let title = match (listed.len(), firing) {
         (0, _) => "Notification not found in the alert history".to_owned(),
         (all, 0) => format!("{}, no longer firing", count(all, "alert")),
@@ -220,12 +165,15 @@ pub(super) async fn show_message(
         div { h1 { (title) } p .meta { "Notification sent " (moment(at)) " · " (cut(id, LINE)) } }
         @if has_actions {
             div .buttons {
-                @if open > 0 {
-                    form method="post" action="acknowledge-message" {
-                        (token)
+                @if open > 0 && viewer.may(Needs::Silence) {
+                    form #acknowledge method="post" action="acknowledge-message" {
+                        (viewer.token_field())
                         (form::hidden_fields(&[("topic", topic.to_owned()), ("id", id.to_owned()), ("at", at.to_string())]))
                         button #acknowledge-group .button .primary { "Acknowledge " (count(open, "alert")) }
+                        (form::comment_field("comment"))
                     }
+                } @else if open > 0 {
+                    (viewer.login_link(Needs::Silence, "acknowledge"))
                 }
                 @if is_group_firing { a .button href=(group_address(id)) { "View current group" } }
             }
@@ -236,21 +184,27 @@ pub(super) async fn show_message(
             div #list { (paged(rows, from, listed.len(), &message_address(topic, id, at))) }
         }
     };
-    layout::page(&app, Tab::Incidents, &title, content).await
+    layout::page(&app, &viewer, Tab::Incidents, &title, content).await
 }
 
 /// `POST /ui/acknowledge-message`, with the parameters of `/ui/message`. It leaves alone the alerts
 /// that have joined the group since.
 pub(super) async fn acknowledge_message(
     app: AppState,
-    caller: Extension<Caller>,
+    viewer: Viewer,
     body: form::Submission,
-) -> PageResult<Redirect> {
-    let fields = form::read(&app, &caller, &body).await?;
+) -> PageResult {
+    let fields = form::read(&app, &viewer.caller, &body).await?;
     let at: Time = fields.get("at").parse().map_err(ApiError::bad)?;
     let reported = ReportedIncidents::read(&app, fields.get("topic"), fields.get("id"), at).await?;
-    acknowledgements::add(&app, &caller, reported.ids_to_acknowledge(), "", "").await?;
-    Ok(Redirect::to(&group_address(fields.get("id"))))
+    let records = reported.firing().map(|listed| listed.incident.first());
+    let firing: BTreeSet<_> = records.map(|record| (&*record.task, &*record.id)).collect();
+    let snapshot = AlertSnapshot::take(&app).await?;
+    let is_reported = |alert: &CurrentAlert| firing.contains(&(&*alert.origin.task, &*alert.id));
+    let selected = tokio::task::block_in_place(|| snapshot.matching(is_reported));
+    let back = group_address(fields.get("id"));
+    let form = Submitted { viewer: &viewer, fields: &fields, action: "acknowledge-message", back };
+    acknowledging::submit(&app, form, &snapshot, &selected).await
 }
 
 fn group_address(group: &str) -> String {
@@ -267,16 +221,6 @@ pub(super) fn incident_address(topic: &str, incident: &Incident) -> String {
     address("alert", [("topic", topic), ("id", &first.id), ("rule", &first.rule), ("at", &at)])
 }
 
-/// Parses a time, or a duration before `now`. Returns `None` for an empty text.
-pub(super) fn time_parameter(text: &str, now: Time) -> ApiResult<Option<Time>> {
-    if text.is_empty() {
-        return Ok(None);
-    }
-    let expected = "a duration such as 24h, or a time such as 2026-01-31T03:00:00Z";
-    let invalid = || ApiError::bad(format!("invalid time {text:?}: expected {expected}"));
-    parse_time(text, now).map(Some).ok_or_else(invalid)
-}
-
 /// True if a group has a firing alert now.
 fn has_firing(member: &Member, group: &str) -> bool {
     let (topic, ids) = member.group_alerts(group).unwrap_or_default();
@@ -287,19 +231,14 @@ fn has_firing(member: &Member, group: &str) -> bool {
 }
 
 /// Finds out which incidents are still firing, and puts the newest first.
-async fn with_states(app: &App, incidents: Vec<Incident>) -> ApiResult<Vec<Listed>> {
-    let list = |incident: Incident| {
-        let mut topics = incident.first().deliveries.iter().map(|delivery| &delivery.topic);
-        let named = topics.clone().find(|topic| !AnonymousTopic::is(topic));
-        let topic = named.or(topics.next()).cloned().unwrap_or_default();
-        Listed {
-            incident,
-            topic,
-            is_firing: false,
-            is_inhibited: false,
-            is_acknowledged: false,
-            may_have_notified: false,
-        }
+async fn with_states(app: &App, incidents: Vec<(Str, Incident)>) -> ApiResult<Vec<Listed>> {
+    let list = |(topic, incident)| Listed {
+        incident,
+        topic,
+        is_firing: false,
+        is_inhibited: false,
+        is_acknowledged: false,
+        may_have_notified: false,
     };
     let mut all: Vec<_> = incidents.into_iter().rev().map(list).collect();
     let look = move |member: &Member| {
@@ -329,8 +268,12 @@ async fn with_states(app: &App, incidents: Vec<Incident>) -> ApiResult<Vec<Liste
 }
 
 impl Listed {
-    /// True if a delivery has no recorded outcome, and its handler is not holding it back.
+    /// True if the history lacks the incident, or a delivery has no recorded outcome and its handler
+    /// is not holding it back.
     fn lacks_outcome(&self, member: &Member) -> bool {
+        if self.incident.topic().is_none() {
+            return true;
+        }
         self.incident.open_deliveries().any(|open| {
             let name = HandlerName { topic: open.topic.clone(), handler: open.handler.clone() };
             !self.is_firing

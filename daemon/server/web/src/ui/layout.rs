@@ -7,7 +7,8 @@ use maud::{DOCTYPE, Html, html};
 use member::Member;
 use platform::system::clock;
 
-use super::text::{PARAGRAPH, address, cut, moment, number};
+use super::text::{NAME, PARAGRAPH, address, cut, moment, number};
+use super::viewer::Viewer;
 use super::{PageResult, with_headers};
 use crate::api::request::Params;
 use crate::api::response::ApiError;
@@ -30,7 +31,13 @@ pub(super) enum Tab {
 }
 
 /// Renders a view as a complete page.
-pub(super) async fn page(app: &App, tab: Tab, title: &str, content: Html) -> PageResult {
+pub(super) async fn page(
+    app: &App,
+    viewer: &Viewer,
+    tab: Tab,
+    title: &str,
+    content: Html,
+) -> PageResult {
     let now = clock::now();
     let look = move |member: &Member| {
         (member.cluster_view(), member.silences().filter(|silence| silence.is_active(now)).count())
@@ -60,15 +67,36 @@ pub(super) async fn page(app: &App, tab: Tab, title: &str, content: Html) -> Pag
                 }
             }
         }
+        (who(viewer))
     };
     let footer = html! {
         footer {
+            (who(viewer))
             "Updated " (moment(now))
             @if let Some(me) = me { " · " (me.addresses.api) }
             " · version " (platform::VERSION)
+            @if viewer.is_at_unknown_address { p { (unknown_address_note()) } }
         }
     };
     Ok(document(title, &navigation, &content, &footer))
+}
+
+/// A wide screen shows it in the header, and a narrow one in the footer.
+fn who(viewer: &Viewer) -> Html {
+    html! {
+        p .who {
+            @if viewer.is_anonymous() { a href="login" { "Log in" } }
+            @else { "Logged in as " b { (cut(viewer.caller.name(), NAME)) } }
+        }
+    }
+}
+
+/// Says why a page offers no changes.
+pub(super) fn unknown_address_note() -> Html {
+    html! {
+        "Nothing can be changed from this address. Use the member's IP address or " code { "hostname" }
+        ", or add this address to " code { "[http] allowed-origins" } "."
+    }
 }
 
 pub(super) fn error(error: &ApiError) -> Response {
@@ -81,13 +109,8 @@ pub(super) fn error(error: &ApiError) -> Response {
         @if needs_login { p { "Reload this page to log in." } }
         p { a href="alerts" { "Back to alerts" } }
     };
-    result(title, &content)
-}
-
-/// The response to a form. It has no footer, so `page.js` does not refresh it: that could replace
-/// it with another view.
-pub(super) fn result(title: &str, content: &Html) -> Response {
-    document(title, &html! {}, content, &html! {})
+    // Without a footer, `page.js` does not refresh it.
+    document(title, &html! {}, &content, &html! {})
 }
 
 fn document(title: &str, navigation: &Html, content: &Html, footer: &Html) -> Response {
@@ -111,10 +134,7 @@ fn document(title: &str, navigation: &Html, content: &Html, footer: &Html) -> Re
                     }
                     (navigation)
                 }
-                p #stale .notice .warning role="alert" hidden {
-                    "This member is not responding, so this page is out of date. "
-                    "You can open the web UI on any other member."
-                }
+                p #stale .notice .warning role="alert" hidden {}
                 main #content { (content) }
                 (footer)
             }

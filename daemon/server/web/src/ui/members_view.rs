@@ -7,9 +7,10 @@ use model::Duration;
 use super::PageResult;
 use super::layout::{self, Tab};
 use super::text::period;
+use super::viewer::Viewer;
 use crate::api::AppState;
 
-pub(super) async fn show(app: AppState) -> PageResult {
+pub(super) async fn show(app: AppState, viewer: Viewer) -> PageResult {
     let cluster = app.member.look(Member::cluster_view).await?;
     let up = cluster.members.iter().filter(|member| member.status.is_active()).count();
     let content = html! {
@@ -22,7 +23,7 @@ pub(super) async fn show(app: AppState) -> PageResult {
         }
         p .meta { "Cluster ID " code { (cluster.cluster) } }
     };
-    layout::page(&app, Tab::Members, "Members", content).await
+    layout::page(&app, &viewer, Tab::Members, "Members", content).await
 }
 
 fn row(member: &MemberView, is_me: bool) -> Html {

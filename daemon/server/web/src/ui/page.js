@@ -1,6 +1,6 @@
 // Keeps the page up to date and shows times in the reader's zone. The page works without this
 // script. A refresh changes only what differs, so open groups, typed text, the focus and the scroll
-// position stay.
+// position stay. It waits if it would remove a field that the reader has filled in.
 "use strict";
 
 const MIN_DELAY = 5000; // milliseconds between refreshes
@@ -22,20 +22,25 @@ const HALF_A_YEAR = 182 * 86400000; // milliseconds; a moment that is further aw
 
 // A time within a text: RFC 3339, or what `{{ .Time }}` prints in a message.
 const WRITTEN_TIME = /\b(\d{4}-\d\d-\d\d)[T ](\d\d:\d\d:\d\d)(?:\.\d+)?(?:Z|([+-]\d\d):(\d\d)| ([+-]\d\d)(\d\d) (?:[A-Z]+|[+-]\d+))\b/g;
-// A time without a zone, as people type it into a field with `data-time`.
-const TYPED_TIME = /^\d{4}-\d\d-\d\d[T ]\d\d:\d\d(:\d\d)?$/;
 // Scripts, IDs, tags and the examples in errors must stay as they are, because people copy them.
 const VERBATIM = "code, pre, textarea, option, noscript, .tag, .term, .verbatim, #lines";
 
+const NOT_RESPONDING = "This member is not responding, so this page is out of date. You can open the web UI on any other member.";
+const LOGIN_REJECTED = "Your login is no longer accepted, so this page is out of date. Reload it to log in again.";
+const INPUT_KEPT = "This page is out of date, because updating it would discard what you have selected or typed. Reload it to start over.";
+
 let timer;
+let isSubmitting = false; // a refresh would give the form another token, and so make it another form
 
 function formatTime(date, style) {
   const isDistant = style === "moment" && Math.abs(date - Date.now()) > HALF_A_YEAR;
   return formats[isDistant ? "distant" : style].format(date);
 }
 
-function formatForField(date) {
-  return new Date(date - date.getTimezoneOffset() * 60000).toISOString().slice(0, 16).replace("T", " ");
+// Converts the value of a date picker from UTC, and keeps its precision.
+function localizeValue(text) {
+  const date = new Date(`${text}Z`);
+  return new Date(date - date.getTimezoneOffset() * 60000).toISOString().slice(0, text.length);
 }
 
 function localizeText(text) {
@@ -50,8 +55,8 @@ function localizeTimes(root) {
   for (const time of root.querySelectorAll("time")) {
     time.textContent = formatTime(new Date(time.dateTime), time.dataset.style);
   }
-  for (const field of root.querySelectorAll("input[data-time]")) {
-    field.placeholder = field.placeholder.replace(WRITTEN_TIME, (written) => formatForField(new Date(written)));
+  for (const field of root.querySelectorAll("input[data-time][value]")) {
+    field.defaultValue = localizeValue(field.defaultValue);
   }
   const texts = root.createTreeWalker(root, NodeFilter.SHOW_TEXT);
   for (let text = texts.nextNode(); text; text = texts.nextNode()) {
@@ -75,51 +80,108 @@ function currentAddress() {
   return location.origin + location.pathname + location.search;
 }
 
-function schedule(delay) {
+// `isSearch` is true if the reader has asked for other contents.
+function schedule(delay, isSearch = false) {
   clearTimeout(timer);
-  // A refresh would discard the results of a preview, or the response to a form, which has no footer.
-  // It would also repeat the replay of an explanation.
-  if (!document.querySelector("#draft, #explanation") && document.querySelector("footer")) timer = setTimeout(refresh, delay);
+  // A refresh would discard the results of a preview, the response to a form, or an error, which has
+  // no footer. It would also repeat the replay of an explanation.
+  const isStatic = document.querySelector("#draft, #explanation, [data-posted]") || !document.querySelector("footer");
+  if (!isStatic && !isSubmitting) timer = setTimeout(() => refresh(isSearch), delay);
 }
 
-async function refresh() {
-  const address = currentAddress();
+function resume() {
+  isSubmitting = false;
+  countSelected();
+  schedule(MIN_DELAY);
+}
+
+async function refresh(isSearch) {
   const start = performance.now();
+  const problem = await load(isSearch).catch(() => NOT_RESPONDING);
   const stale = document.getElementById("stale");
-  try {
-    const response = await fetch(address, { signal: AbortSignal.timeout(TIMEOUT) });
-    // With 404, the alert or task is gone, and the page says so.
-    if (!response.ok && response.status !== 404) throw new Error(response.statusText);
-    const page = new DOMParser().parseFromString(await response.text(), "text/html");
-    // The reader has typed in the meantime, and another refresh is under way.
-    if (address !== currentAddress()) return;
-    localizeTimes(page);
-    for (const part of ["main", "header nav", "footer"]) {
-      const fresh = page.querySelector(part);
-      if (fresh || part === "main") update(document.querySelector(part), fresh);
-    }
-    countSelected();
-    document.title = page.title;
-    stale.hidden = true;
-  } catch {
-    stale.hidden = false;
-  }
+  if (stale.textContent !== problem) stale.textContent = problem;
+  stale.hidden = !problem;
+  // Another attempt would only open the login dialog again.
+  if (problem === LOGIN_REJECTED) return;
   const took = Math.min(performance.now() - start, 3000);
   schedule(Math.max(document.hidden ? HIDDEN_DELAY : MIN_DELAY, DELAY_FACTOR * took));
+}
+
+// Updates the page. Returns the reason why it is out of date, or an empty text.
+async function load(isSearch) {
+  const address = currentAddress();
+  // A sign-on proxy redirects to its login page.
+  const response = await fetch(address, { redirect: "manual", signal: AbortSignal.timeout(TIMEOUT) });
+  if (response.type === "opaqueredirect" || [401, 403].includes(response.status)) return LOGIN_REJECTED;
+  const page = new DOMParser().parseFromString(await response.text(), "text/html");
+  if (!page.querySelector("main#content")) return NOT_RESPONDING;
+  // With 404, the alert or task is gone, and the page says so.
+  if (!response.ok && response.status !== 404) return `This page is out of date: ${page.querySelector("main .notice").textContent}`;
+  // The reader has typed in the meantime, and another refresh is under way.
+  if (address !== currentAddress() || isSubmitting) return "";
+
+  localizeTimes(page);
+  for (const part of ["header nav", "header .who", "footer"]) {
+    if (page.querySelector(part)) update(document.querySelector(part), page.querySelector(part));
+  }
+  document.title = page.title;
+  const input = readInput();
+  const freshFields = fieldsOf(page);
+  if (!isSearch && [...input.keys()].some((key) => !freshFields.has(key))) return INPUT_KEPT;
+  update(document.querySelector("main"), page.querySelector("main"));
+  restoreInput(input);
+  countSelected();
+  return "";
+}
+
+const isChoice = (field) => field.type === "checkbox" || field.type === "radio";
+const valueOf = (field) => (isChoice(field) ? field.checked : field.value);
+
+function defaultOf(field) {
+  if (field.options) return (field.querySelector("[selected]") ?? field.options[0]).value;
+  return isChoice(field) ? field.defaultChecked : field.defaultValue;
+}
+
+// The fields of a page, by a key that they keep when they move. The search is in the address.
+function fieldsOf(page) {
+  const fields = new Map();
+  for (const field of page.querySelectorAll("main :is(input:not([type=hidden]), select):not(#search *)")) {
+    const form = field.getAttribute("form") ?? field.closest("form").getAttribute("id");
+    let key = `${form} ${field.name} ${isChoice(field) ? field.value : ""}`;
+    while (fields.has(key)) key += "+";
+    fields.set(key, field);
+  }
+  return fields;
+}
+
+// What the reader has selected or typed. The form for selected rows is hidden without them.
+function readInput() {
+  const isHidden = (field) => field.closest("#selected") && !document.querySelector(".pick :checked");
+  const edited = [...fieldsOf(document)].filter(([, field]) => valueOf(field) !== defaultOf(field) && !isHidden(field));
+  return new Map(edited.map(([key, field]) => [key, valueOf(field)]));
+}
+
+// An update may have replaced a field, or used its element for another one.
+function restoreInput(input) {
+  for (const [key, field] of fieldsOf(document)) {
+    const value = input.get(key) ?? defaultOf(field);
+    if (valueOf(field) !== value) field[isChoice(field) ? "checked" : "value"] = value;
+  }
 }
 
 // Makes `old` equal to `fresh`. Children are paired by id or, without one, by position.
 function update(old, fresh) {
   if (old.isEqualNode(fresh) || old.nodeName === "NOSCRIPT") return;
   if (old.nodeType === Node.TEXT_NODE) {
-    old.data = fresh.data;
+    // Changing a text would end its selection.
+    if (getSelection().isCollapsed || !getSelection().containsNode(old, true)) old.data = fresh.data;
     return;
   }
   for (const name of old.getAttributeNames()) {
-    if (name !== "open" && !fresh.hasAttribute(name)) old.removeAttribute(name);
+    if (name !== "open" && name !== "data-edited" && !fresh.hasAttribute(name)) old.removeAttribute(name);
   }
   for (const { name, value } of fresh.attributes) {
-    if (old.getAttribute(name) !== value) old.setAttribute(name, value);
+    if (name !== "open" && old.getAttribute(name) !== value) old.setAttribute(name, value);
   }
   // Removing first keeps the remaining children in place, and with them the focus.
   const wanted = new Set([...fresh.children].map((child) => child.id));
@@ -142,27 +204,30 @@ function update(old, fresh) {
   }
 }
 
-document.addEventListener("input", ({ target: { form } }) => {
+document.addEventListener("input", ({ target }) => {
+  const { form } = target;
+  // The number of alerts on the button no longer applies.
+  if (target.closest("#matchers")) form.dataset.edited = "";
   if (form?.id !== "search") return;
   const query = new URLSearchParams([...new FormData(form)].filter(([, value]) => value)).toString();
   history.replaceState(null, "", location.pathname + (query && `?${query}`));
-  schedule(TYPING_DELAY);
+  schedule(TYPING_DELAY, true);
 });
-// The form of an explanation shows its time in the reader's zone.
-const askedTime = document.querySelector("#explain [name=at]");
-if (askedTime?.defaultValue) {
-  const time = new Date(`${askedTime.defaultValue}Z`);
-  askedTime.value = new Date(time - time.getTimezoneOffset() * 60000).toISOString().slice(0, 19);
-}
 document.addEventListener("visibilitychange", () => schedule(0));
 document.addEventListener("formdata", ({ target, formData }) => {
   for (const { name, value } of target.querySelectorAll("input[data-time]")) {
-    const date = new Date(value.trim().replace(" ", "T"));
-    if (TYPED_TIME.test(value.trim()) && !isNaN(date)) formData.set(name, date.toISOString());
+    const date = new Date(value);
+    if (!isNaN(date)) formData.set(name, date.toISOString());
   }
+});
+// The browser can only point at a field that is visible.
+document.addEventListener("invalid", ({ target }) => target.closest("details")?.setAttribute("open", ""), true);
+document.addEventListener("submit", () => {
+  isSubmitting = true;
+  // The reader may stop the submission, and stay on this page.
+  setTimeout(resume, 4 * TIMEOUT);
 });
 document.addEventListener("change", countSelected);
 // After "Back", the browser checks the boxes again.
-addEventListener("pageshow", countSelected);
+addEventListener("pageshow", resume);
 localizeTimes(document);
-schedule(MIN_DELAY);

@@ -23,7 +23,6 @@ use dataplane::definition::TaskDefinition;
 use futures::stream;
 use maud::{Html, html};
 use platform::access::auth::exec_permission::ExecRight;
-use platform::access::auth::permissions::Caller;
 use platform::system::audit;
 use rules::preview::Preview;
 use rules::preview::draft::{Mistake, Place};
@@ -33,6 +32,7 @@ use tokio::time::timeout;
 use self::editor::Editor;
 use super::layout::{self, Tab, task_address};
 use super::text::{LINE, NAME, PARAGRAPH, cut};
+use super::viewer::Viewer;
 use super::{PageResult, form, with_headers};
 use crate::api::AppState;
 use crate::api::request::Params;
@@ -45,11 +45,11 @@ struct View {
     /// `None` for a new rule.
     task: Option<TaskDefinition>,
     editor: Editor,
-    token: Html,
+    viewer: Viewer,
 }
 
-pub(super) async fn show(app: AppState, caller: Extension<Caller>, params: Params) -> PageResult {
-    let view = View::open(app.0, &caller, &params).await?;
+pub(super) async fn show(app: AppState, viewer: Viewer, params: Params) -> PageResult {
+    let view = View::open(app.0, viewer, &params)?;
     let hint = match view.task {
         Some(_) => "Edit a variable or the script to see what the task would have sent.",
         None => "Write or paste a script to see what it would have sent.",
@@ -59,13 +59,13 @@ pub(super) async fn show(app: AppState, caller: Extension<Caller>, params: Param
 
 pub(super) async fn run(
     app: AppState,
-    caller: Extension<Caller>,
+    viewer: Viewer,
     right: Extension<ExecRight>,
     params: Params,
     body: form::Submission,
 ) -> PageResult {
-    let fields = form::read(&app, &caller, &body).await?;
-    let mut view = View::open(app.0, &caller, &params).await?;
+    let fields = form::read(&app, &viewer.caller, &body).await?;
+    let mut view = View::open(app.0, viewer, &params)?;
     match view.start(&fields, &right).await {
         Ok((preview, files)) => Ok(view.follow(preview, files)),
         Err(mistake) => view.render_failure(&mistake).await,
@@ -73,15 +73,14 @@ pub(super) async fn run(
 }
 
 impl View {
-    async fn open(app: Arc<App>, caller: &Caller, params: &Params) -> PageResult<Self> {
+    fn open(app: Arc<App>, viewer: Viewer, params: &Params) -> PageResult<Self> {
         let task = match params.get("id") {
             "" => None,
             id => Some(app.tasks.task(id).ok_or_else(|| ApiError::missing("no such task"))?.0),
         };
         audit::record_read(task.as_ref().map(|task| rpc::RegisterKey::task(&task.id)));
         let editor = block_in_place(|| Editor::new(&app.tasks, task.as_ref()));
-        let token = form::token_field(&app, caller).await?;
-        Ok(Self { app, task, editor, token })
+        Ok(Self { app, task, editor, viewer })
     }
 
     /// Starts the preview of a submitted form. Also returns the card with the text for Git.
@@ -152,11 +151,11 @@ impl View {
                 @if let Some(task) = task { a .button href=(task_address(&task.id)) { "Back to task" } }
             }
             div .columns .editor-first {
-                (self.editor.render(task, &self.token, mistake))
+                (self.editor.render(task, &self.viewer.token_field(), mistake))
                 section #results aria-label="Results" tabindex="-1" { (results) }
             }
             script src="preview.js" defer {}
         };
-        layout::page(&self.app, Tab::Tasks, &title(NAME), content).await
+        layout::page(&self.app, &self.viewer, Tab::Tasks, &title(NAME), content).await
     }
 }

@@ -7,9 +7,9 @@ use axum::response::{IntoResponse, Redirect, Response};
 use platform::access::auth::permissions::Needs::{Api, Nothing, Read, Silence};
 
 use super::{
-    PageError, alert_view, alerts_view, bulk_actions, edit_silence_view, handlers_view,
-    incidents_view, members_view, new_silence_view, preview_view, selected_rows, silences_view,
-    task_view, tasks_view, with_headers,
+    PageError, alert_view, alerts_view, bulk_actions, handlers_view, incidents_view, login_view,
+    members_view, new_silence_view, preview_view, selected_rows, silences_view, task_view,
+    tasks_view, with_headers,
 };
 use crate::api::response::ApiError;
 use crate::api::routes::{Route, route};
@@ -22,6 +22,10 @@ pub fn routes() -> Vec<Route> {
     let routes = [
         // The page that asks for a login has to be below `/ui/`, where its relative links work.
         route("GET /", Nothing, start),
+        route("GET /ui", Nothing, start),
+        route("GET /ui/", Nothing, async |uri: Uri| redirect("alerts", &uri)),
+        route("GET /ui/{*unknown}", Nothing, unknown),
+        route("GET /ui/login", Nothing, login_view::show),
         route("GET /ui/alerts", Read, alerts_view::show),
         route("POST /ui/acknowledge-alerts", Silence, bulk_actions::acknowledge),
         route("POST /ui/selected-rows", Silence, selected_rows::submit),
@@ -36,14 +40,13 @@ pub fn routes() -> Vec<Route> {
         route("POST /ui/test-handler", Api, handlers_view::test),
         route("GET /ui/silences", Read, silences_view::show),
         route("GET /ui/new-silence", Read, new_silence_view::preview),
-        route("POST /ui/new-silence", Silence, new_silence_view::create),
-        route("POST /ui/edit-silence", Silence, edit_silence_view::save),
+        route("POST /ui/new-silence", Silence, new_silence_view::save),
         route("POST /ui/end-silence", Silence, silences_view::end),
         route("GET /ui/tasks", Read, tasks_view::show),
         route("GET /ui/task", Read, task_view::show),
         // The same page as `/ui/task`. Its permission makes the browser ask for a login.
         route("GET /ui/script", Api, task_view::show),
-        route("GET /ui/explain", Api, task_view::explain),
+        route("GET /ui/explain", Read, task_view::explain),
         route("GET /ui/preview", Api, preview_view::show),
         route("POST /ui/preview", Api, preview_view::run),
         route("GET /ui/members", Read, members_view::show),
@@ -73,10 +76,22 @@ pub fn routes() -> Vec<Route> {
     routes.map(protect).into()
 }
 
-/// `GET /`
 async fn start(uri: Uri) -> Redirect {
-    let query = uri.query().map_or_default(|query| format!("?{query}"));
-    Redirect::to(&format!("ui/alerts{query}"))
+    redirect("ui/alerts", &uri)
+}
+
+/// A deeper path, such as `/ui/alerts/`, leads to its first part. The relative links of a page
+/// wouldn't work there.
+async fn unknown(uri: Uri) -> Result<Redirect, PageError> {
+    let path = uri.path().strip_prefix("/ui/").unwrap_or_default();
+    let (view, _) = path.split_once('/').ok_or_else(ApiError::no_page)?;
+    Ok(redirect(&format!("{}{view}", "../".repeat(path.matches('/').count())), &uri))
+}
+
+/// Keeps the query of the request.
+fn redirect(path: &str, from: &Uri) -> Redirect {
+    let query = from.query().map_or_default(|query| format!("?{query}"));
+    Redirect::to(&format!("{path}{query}"))
 }
 
 /// Other sites may link to the page, but may not fetch it, embed it or submit its forms.

@@ -30,12 +30,18 @@ pub(super) fn alert_row(listed: &ListedAlert<'_>, now: Time) -> Html {
     html! { li .row id=(row_id(listed.alert)) { (alert_line(listed, &filter, &[], now)) } }
 }
 
-/// A row of the list. A group of one alert is shown as that alert.
-pub(super) fn group_row(group: &ListedGroup<'_>, filter: &AlertFilter, now: Time) -> Html {
+/// A row of the list. A group of one alert is shown as that alert. Unless the viewer `may_silence`,
+/// it has neither boxes nor buttons.
+pub(super) fn group_row(
+    group: &ListedGroup<'_>,
+    filter: &AlertFilter,
+    may_silence: bool,
+    now: Time,
+) -> Html {
     let ListedGroup { key, alerts } = group;
     let first = &alerts[0];
     if alerts.len() == 1 {
-        return actionable_row(first, filter, &[], now);
+        return actionable_row(first, filter, &[], may_silence, now);
     }
 
     let shared = group.shared_tags();
@@ -55,7 +61,7 @@ pub(super) fn group_row(group: &ListedGroup<'_>, filter: &AlertFilter, now: Time
 
     html! {
         li .row .group id=(group_id(group)) {
-            @if first.is_active() { (group_box(group, &label)) }
+            @if may_silence && first.is_active() { (group_box(group, &label)) }
             div .line {
                 span .state {
                     @if first.hold.is_some() { span .badge { (number(alerts.len() as u64)) " " (first.state().name().to_uppercase()) } }
@@ -72,11 +78,11 @@ pub(super) fn group_row(group: &ListedGroup<'_>, filter: &AlertFilter, now: Time
                 }
                 (age(group.level(), group.since(), now))
             }
-            @if first.is_active() { (silence_button(&silence, &label)) }
+            @if may_silence && first.is_active() { (silence_button(&silence, &label)) }
             details {
                 summary { span .title { (headline(first.alert)) ", and " (number(alerts.len() as u64 - 1)) " more" } }
                 ul .rows {
-                    @for listed in alerts.iter().take(GROUP_PREVIEW) { (actionable_row(listed, filter, &shown_tags, now)) }
+                    @for listed in alerts.iter().take(GROUP_PREVIEW) { (actionable_row(listed, filter, &shown_tags, may_silence, now)) }
                     li .more { a href=(all.address()) { "Show all " (count(alerts.len(), "alert")) } }
                 }
             }
@@ -88,14 +94,15 @@ fn actionable_row(
     listed: &ListedAlert<'_>,
     filter: &AlertFilter,
     group_tags: &[(&str, &str)],
+    may_silence: bool,
     now: Time,
 ) -> Html {
     let alert = listed.alert;
     html! {
         li .row id=(row_id(alert)) {
-            @if listed.is_active() { (alert_box(listed)) }
+            @if may_silence && listed.is_active() { (alert_box(listed)) }
             (alert_line(listed, filter, group_tags, now))
-            @if listed.is_active() { (silence_button(&silence_address(alert), &cut(&alert.id, NAME))) }
+            @if may_silence && listed.is_active() { (silence_button(&silence_address(alert), &cut(&alert.id, NAME))) }
         }
     }
 }

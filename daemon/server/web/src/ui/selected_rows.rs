@@ -1,31 +1,31 @@
 //! The boxes that select rows of the list, and the form that acknowledges or silences those rows.
 //!
 //! The boxes belong to the form by their attribute `form`, so no script is needed. A group stands
-//! for the alerts that it has when the form is submitted. No other firing alert is affected without
-//! a question.
+//! for the alerts that it has when the form is submitted.
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use alert::Level;
 use app::status::alerts::{AlertSnapshot, ListedAlert, Selection};
-use axum::Extension;
 use axum::http::StatusCode;
-use axum::response::{IntoResponse as _, Redirect, Response};
+use axum::response::{IntoResponse as _, Redirect};
 use maud::{Html, html};
-use model::{Duration, Str, Time};
+use model::Duration;
 use notify::{Selector, Silence};
-use platform::access::auth::permissions::Caller;
 use tokio::task::block_in_place;
 
+use super::acknowledging::{self, Submitted};
 use super::filter::AlertFilter;
 use super::groups::{Grouping, ListedGroup};
-use super::layout::{self, PAGE_ROWS};
-use super::new_silence_view::{DEFAULT_DURATION, DURATIONS};
-use super::rows::{alert_row, row_id};
-use super::text::{NAME, count, cut, element_id};
+use super::layout::PAGE_ROWS;
+use super::new_silence_view::durations;
+use super::rows::row_id;
+use super::text::{NAME, cut, element_id};
+use super::viewer::Viewer;
 use super::{PageResult, form, narrowing};
 use crate::api::request::Params;
 use crate::api::response::{ApiError, ApiResult};
-use crate::api::{AppState, acknowledgements, silences};
+use crate::api::{AppState, silences};
 
 /// Silences that one form may create: one for each row of a page.
 const MAX_SILENCES: usize = PAGE_ROWS;
@@ -37,12 +37,6 @@ struct SelectedRows<'a> {
     alerts: BTreeMap<String, ListedAlert<'a>>,
     /// The active alerts that are not selected, whether or not the list shows them.
     others: Vec<ListedAlert<'a>>,
-}
-
-enum Change {
-    Acknowledge(BTreeSet<Str>),
-    Unacknowledge(BTreeSet<Str>),
-    Silence(Vec<Selector>, Duration),
 }
 
 pub(super) fn alert_box(listed: &ListedAlert<'_>) -> Html {
@@ -70,93 +64,79 @@ pub(super) fn group_id(group: &ListedGroup<'_>) -> String {
 
 /// `page.css` shows the form while a box is checked. It carries the `best` grouping, because
 /// another one may be the best by the time that it is submitted.
-pub(super) fn controls(filter: &AlertFilter, best: Grouping<'_>, token: &Html) -> Html {
+pub(super) fn controls(filter: &AlertFilter, best: Grouping<'_>, viewer: &Viewer) -> Html {
     html! {
         form #selected .card method="post" action="selected-rows" aria-label="Selected rows" {
-            (token)
+            (viewer.token_field())
             span hidden { (form::hidden_fields(&filter.parameters())) }
             input type="hidden" name="best" value=(best.parameter());
+            // The Enter key presses the first button: see `is_silence`.
+            button .unseen formnovalidate tabindex="-1" aria-hidden="true" {}
             b #selected-count { "Selected rows" }
             button .button type="reset" { "Clear" }
             (form::comment_field("comment-on-selected"))
             div .buttons {
-                button .button .primary name="change" value="acknowledge" { "Acknowledge" }
+                button .button .primary name="change" value="acknowledge" formnovalidate { "Acknowledge" }
                 button .button name="change" value="silence" { "Silence for" }
-                select name="for" aria-label="Silence duration" {
-                    @for (value, label) in DURATIONS {
-                        option value=(value) selected[value == DEFAULT_DURATION] { (label) }
-                    }
+                select name="for" aria-label="Silence duration" required {
+                    option value="" { "Duration…" }
+                    @for (value, label) in durations(&viewer.caller) { option value=(value) { (label) } }
                 }
-                button #unacknowledge .button name="change" value="unacknowledge" { "Unacknowledge" }
+                button #unacknowledge .button name="change" value="unacknowledge" formnovalidate { "Unacknowledge" }
             }
         }
     }
 }
 
 /// `POST /ui/selected-rows`
-pub(super) async fn submit(
-    app: AppState,
-    caller: Extension<Caller>,
-    body: form::Submission,
-) -> PageResult {
-    let fields = form::read(&app, &caller, &body).await?;
+pub(super) async fn submit(app: AppState, viewer: Viewer, body: form::Submission) -> PageResult {
+    let fields = form::read(&app, &viewer.caller, &body).await?;
     let filter = AlertFilter::parse(&fields)?;
     let selection = Selection::resolve(&app, &filter.selector).await?;
     let snapshot = AlertSnapshot::take(&app).await?;
-    let (change, affected) = block_in_place(|| {
+    let back = filter.address();
+    // If this form has been sent before, its rows are already silenced.
+    if silences::look_up(&app, body.id(0)).await?.is_some() {
+        return Ok(Redirect::to(&back).into_response());
+    }
+
+    let rows = block_in_place(|| {
         let mut shown = snapshot.listed(&selection);
         shown.retain(|listed| filter.shows(listed) && filter.finds(listed));
-        let all = snapshot.listed(&Selection::default());
-        let rows = SelectedRows::find(&fields, &shown, &all)?;
-        let change = rows.plan(&fields, &filter.selector_with_search())?;
-        let affected = rows.others_affected_by(&change);
-        ApiResult::Ok((change, affected))
+        SelectedRows::find(&fields, &shown, &snapshot.listed(&Selection::default()))
     })?;
-    if !affected.is_empty() && fields.get("confirmed").is_empty() {
-        return Ok(question(&fields, &affected, &filter, snapshot.now));
+    let form = Submitted { viewer: &viewer, fields: &fields, action: "selected-rows", back };
+    if !is_silence(&fields) {
+        let selected: Vec<_> = rows.alerts.into_values().collect();
+        return acknowledging::submit(&app, form, &snapshot, &selected).await;
     }
 
-    let comment = fields.get("comment").trim();
-    match change {
-        Change::Acknowledge(ids) => {
-            acknowledgements::add(&app, &caller, ids, "", comment).await?;
-        }
-        Change::Unacknowledge(ids) => {
-            acknowledgements::remove(&app, ids).await?;
-        }
-        Change::Silence(selectors, length) => {
-            let begin = snapshot.now;
-            let end = begin.plus(length);
-            for selector in selectors {
-                let comment = comment.to_owned();
-                let silence = Silence { selector, begin, end, comment, ..Silence::default() };
-                silences::add(&app, &caller, silence).await?;
-            }
-        }
+    let length = Duration::parse_influx(fields.get("for"));
+    let length = length.ok_or_else(|| ApiError::bad("select a duration for the silence"))?;
+    let selectors = block_in_place(|| rows.selectors(&filter.selector_with_search()))?;
+    let others = block_in_place(|| matching(&rows.others, &selectors));
+    if form.needs_question(&others) {
+        return form.question(&app, &others).await;
     }
-    Ok(Redirect::to(&filter.address()).into_response())
+    let silence = |(index, selector)| Silence {
+        id: body.id(index),
+        selector,
+        begin: snapshot.now,
+        end: snapshot.now.plus(length),
+        comment: fields.get("comment").trim().to_owned(),
+        ..Silence::default()
+    };
+    let new = selectors.into_iter().enumerate().map(silence).collect();
+    silences::add(&app, &viewer.caller, new).await?;
+    Ok(Redirect::to(&form.back).into_response())
 }
 
-/// Acknowledgements and silences go by an alert's ID, which two rules may share.
-fn question(
-    fields: &Params,
-    affected: &[ListedAlert<'_>],
-    filter: &AlertFilter,
-    now: Time,
-) -> Response {
-    let again: Vec<_> = fields.pairs().map(|(name, value)| (name, value.to_owned())).collect();
-    let title = format!("This also affects {}", count(affected.len(), "other alert"));
-    let content = html! {
-        h1 { (title) }
-        p { "These alerts have the same ID as one you selected. To tell them apart, give each rule its own " code { ".id()" } "." }
-        ul .rows .card { @for listed in affected.iter().take(PAGE_ROWS) { (alert_row(listed, now)) } }
-        form .buttons method="post" action="selected-rows" {
-            (form::hidden_fields(&again))
-            button .button .primary name="confirmed" value="true" { "Include them" }
-            a .button href=(filter.address()) { "Cancel" }
-        }
-    };
-    layout::result(&title, &content)
+/// The Enter key names no change. It silences the rows if a duration is chosen.
+fn is_silence(fields: &Params) -> bool {
+    match fields.get("change") {
+        "" => !fields.get("for").is_empty(),
+        change => change == "silence",
+    }
 }
 
 impl<'a> SelectedRows<'a> {
@@ -193,31 +173,14 @@ impl<'a> SelectedRows<'a> {
         Ok(Self { groups, alerts, others })
     }
 
-    /// `list` is the selector of the form's list.
-    fn plan(&self, fields: &Params, list: &Selector) -> ApiResult<Change> {
-        let ids = |is_acknowledged: bool| {
-            let alerts = self.alerts.values();
-            let alerts =
-                alerts.filter(|listed| listed.acknowledged_by.is_some() == is_acknowledged);
-            alerts.map(|listed| listed.alert.id.clone()).collect()
-        };
-        match fields.get("change") {
-            // The acknowledgements of others stay as they are.
-            "acknowledge" => Ok(Change::Acknowledge(ids(false))),
-            "unacknowledge" => Ok(Change::Unacknowledge(ids(true))),
-            "silence" => {
-                let length = Duration::parse_influx(fields.get("for"));
-                let length =
-                    length.ok_or_else(|| ApiError::bad("select a duration for the silence"))?;
-                Ok(Change::Silence(self.selectors(list)?, length))
-            }
-            _ => Err(ApiError::bad("select an action: acknowledge or silence")),
-        }
-    }
-
     /// One selector for each group, and then by ID for the other alerts. A group gets none if
     /// it would match too much, as it may if search words have narrowed the list.
+    ///
+    /// `list` is the selector of the form's list.
     fn selectors(&self, list: &Selector) -> ApiResult<Vec<Selector>> {
+        // A critical alert that drops to a lower level must stay silenced.
+        let level = list.level.filter(|level| *level != Level::Critical);
+        let list = &Selector { level, ..list.clone() };
         let group_selectors =
             self.groups.iter().map(|group| narrowing::silence_of_group(list, group));
         let mut selectors: Vec<_> = group_selectors.collect();
@@ -238,18 +201,6 @@ impl<'a> SelectedRows<'a> {
         selectors.extend(narrowing::alert_selectors(&left).ok_or_else(too_many)?);
         if selectors.len() > MAX_SILENCES { Err(too_many()) } else { Ok(selectors) }
     }
-
-    fn others_affected_by(&self, change: &Change) -> Vec<ListedAlert<'a>> {
-        match change {
-            Change::Acknowledge(ids) | Change::Unacknowledge(ids) => self
-                .others
-                .iter()
-                .copied()
-                .filter(|listed| ids.contains(&listed.alert.id))
-                .collect(),
-            Change::Silence(selectors, _) => matching(&self.others, selectors),
-        }
-    }
 }
 
 /// The alerts that match any of the selectors.
@@ -262,7 +213,7 @@ fn matching<'a>(alerts: &[ListedAlert<'a>], selectors: &[Selector]) -> Vec<Liste
 
 #[cfg(test)]
 mod tests {
-    use alert::{CurrentAlert, Level};
+    use alert::CurrentAlert;
 
     use super::*;
     use crate::ui::filter::tests::alert;
@@ -294,25 +245,21 @@ mod tests {
         let Ok(rows) = SelectedRows::find(&fields, &all[..shown], &all) else {
             return "refused".to_owned();
         };
-        let Ok(change) = rows.plan(&fields, &Selector::default()) else { panic!("a valid form") };
         let host = |id: &str| id[5..6].to_owned();
         let hosts = |alerts: Vec<ListedAlert<'_>>| {
             alerts.iter().map(|listed| host(&listed.alert.id)).collect::<String>()
         };
-        let mut parts: Vec<String> = match &change {
-            Change::Acknowledge(ids) | Change::Unacknowledge(ids) => {
-                ids.iter().map(|id| host(id)).collect()
-            }
-            Change::Silence(selectors, _) => {
-                selectors.chunks(1).map(|one| hosts(matching(&all, one))).collect()
-            }
+        let (mut parts, others): (Vec<String>, _) = if is_silence(&fields) {
+            let Ok(selectors) = rows.selectors(&Selector::default()) else { panic!("too many") };
+            let parts = selectors.chunks(1).map(|one| hosts(matching(&all, one)));
+            (parts.collect(), matching(&rows.others, &selectors))
+        } else {
+            let selected: Vec<_> = rows.alerts.into_values().collect();
+            let (ids, others) = acknowledging::plan(&selected, &all, change == "unacknowledge");
+            (ids.iter().map(|id| host(id)).collect(), others)
         };
         parts.sort();
-        parts.extend(
-            rows.others_affected_by(&change)
-                .iter()
-                .map(|listed| format!("also {}", listed.alert.origin.task)),
-        );
+        parts.extend(others.iter().map(|listed| format!("also {}", listed.alert.origin.task)));
         parts.join(" ")
     }
 

@@ -6,34 +6,44 @@ use app::status::alerts::AlertSnapshot;
 use axum::Extension;
 use axum::response::Redirect;
 use maud::{Html, html};
+use model::Time;
 use notify::Silence;
-use platform::access::auth::permissions::Caller;
+use platform::access::auth::permissions::{Caller, Needs};
 
 use super::layout::{self, Tab, first_row, paged};
 use super::new_silence_view::{patterns, preview_address};
 use super::text::{NAME, address, count, cut, element_id, moment, period};
+use super::viewer::Viewer;
 use super::{PageResult, form};
 use crate::api::request::Params;
 use crate::api::{AppState, silences};
 
-pub(super) async fn show(app: AppState, caller: Extension<Caller>, params: Params) -> PageResult {
-    let token = form::token_field(&app, &caller).await?;
+pub(super) async fn show(app: AppState, viewer: Viewer, params: Params) -> PageResult {
     let snapshot = AlertSnapshot::take(&app).await?;
-    let mut silences: Vec<&Silence> = snapshot.silences.iter().collect();
-    silences.sort_by_key(|silence| (silence.end <= snapshot.now, Reverse(silence.begin)));
-    let from = first_row(&params, silences.len());
+    let now = snapshot.now;
+    let from = first_row(&params, snapshot.silences.len());
     let content = tokio::task::block_in_place(|| {
+        // Active silences come first, and then those that apply soonest.
+        let mut silences: Vec<&Silence> = snapshot.silences.iter().collect();
+        silences.sort_by_cached_key(|silence| {
+            let next = silence.next_active(now).unwrap_or(Time(i64::MAX));
+            (silence.end <= now, next, Reverse(silence.begin))
+        });
         html! {
-            div .heading { h1 { "Silences" } a .button href="new-silence" { "New silence" } }
+            div .heading {
+                h1 { "Silences" }
+                @if viewer.may(Needs::Silence) { a .button href="new-silence" { "New silence" } }
+                @else { (viewer.login_link(Needs::Silence, "change silences")) }
+            }
             @if silences.is_empty() {
                 p .card .empty { "No silences. A silence temporarily mutes notifications for matching alerts." }
             } @else {
-                @let rows = silences[from..].iter().map(|silence| row(silence, &snapshot, &token));
+                @let rows = silences[from..].iter().map(|silence| row(silence, &snapshot, &viewer));
                 (paged(rows, from, silences.len(), "silences"))
             }
         }
     });
-    layout::page(&app, Tab::Silences, "Silences", content).await
+    layout::page(&app, &viewer, Tab::Silences, "Silences", content).await
 }
 
 /// `POST /ui/end-silence`
@@ -47,19 +57,22 @@ pub(super) async fn end(
     Ok(Redirect::to("silences"))
 }
 
-fn row(silence: &Silence, snapshot: &AlertSnapshot, token: &Html) -> Html {
+fn row(silence: &Silence, snapshot: &AlertSnapshot, viewer: &Viewer) -> Html {
     let Silence { id, selector, begin, end, author, comment, .. } = silence;
     let now = snapshot.now;
     let label = cut(&silence.to_string(), NAME);
     let (tone, state, when) = if *end <= now {
         ("", "ENDED", format!("{} ago", period(now.since(*end))))
-    } else if *begin > now {
-        ("", "SCHEDULED", format!("in {}", period(begin.since(now))))
     } else if let Some(until) = silence.active_until(now) {
         ("info", "ACTIVE", format!("{} left", period(until.since(now))))
     } else {
-        ("", "RECURRING", String::new())
+        let next = silence.next_active(now);
+        let when = next.map_or_default(|next| format!("in {}", period(next.since(now))));
+        ("", if *begin > now { "SCHEDULED" } else { "RECURRING" }, when)
     };
+    let may_change = viewer.may(Needs::Silence);
+    let may_edit = may_change
+        && silences::may_last(&viewer.caller, silence.planned_length(), !silence.during.is_empty());
     html! {
         li .row id=(element_id(id)) {
             div .line {
@@ -73,9 +86,9 @@ fn row(silence: &Silence, snapshot: &AlertSnapshot, token: &Html) -> Html {
                                 a href=(preview_address(selector)) { (count(snapshot.matching(selector.matcher()).len(), "firing alert")) } " · "
                             }
                             @for period in &silence.during { (period) " · " }
-                            "until " (moment(*end))
+                            "from " (moment(*begin)) " until " (moment(*end))
                             @if !author.is_empty() { " · by " (author) }
-                            @if *end > now {
+                            @if *end > now && may_edit {
                                 " · " a href=(address("new-silence", [("edit", &**id)])) aria-label={ "Extend or edit silence " (label) } { "Extend or edit" }
                             }
                         }
@@ -83,13 +96,13 @@ fn row(silence: &Silence, snapshot: &AlertSnapshot, token: &Html) -> Html {
                 }
                 span .age { (when) }
             }
-            @if *end > now {
+            @if *end > now && may_change {
                 form .action method="post" action="end-silence" {
-                    (token) input type="hidden" name="id" value=(id);
+                    (viewer.token_field()) input type="hidden" name="id" value=(id);
                     button .button aria-label={ "End silence " (label) } { "End" }
                 }
-            } @else {
-                a .button .action href=(preview_address(selector)) aria-label={ "Renew silence " (label) } { "Renew" }
+            } @else if *end <= now && may_edit {
+                a .button .action href=(address("new-silence", [("renew", &**id)])) aria-label={ "Renew silence " (label) } { "Renew" }
             }
         }
     }

@@ -5,13 +5,13 @@ use std::sync::LazyLock;
 
 use app::explain::closed_filter;
 use app::status::alerts::ListedAlert;
-use axum::Extension;
+use axum::http::StatusCode;
 use client::alerts::AlertState;
 use client::task::{Arrivals, EventTime, Health, HealthState, Usage};
 use engine::{NodeError, NodeOutline};
 use maud::{Html, html};
 use model::{Duration, Time};
-use platform::access::auth::permissions::{Caller, Needs};
+use platform::access::auth::permissions::Needs;
 use platform::system::{audit, clock};
 use regex::Regex;
 use rules::inspect;
@@ -26,6 +26,7 @@ use super::rows::alert_row;
 use super::task_graph::graph;
 use super::tasks_view::{description, health_badge, last_data, source, tone};
 use super::text::{LINE, NAME, PARAGRAPH, count, cut, moment};
+use super::viewer::Viewer;
 use super::{PageResult, inspect_task};
 use crate::api::AppState;
 use crate::api::request::Params;
@@ -51,31 +52,32 @@ static TOKENS: LazyLock<Regex> = LazyLock::new(|| {
     Regex::new(&groups.join("|")).expect("a valid expression")
 });
 
-pub(super) async fn show(app: AppState, caller: Extension<Caller>, params: Params) -> PageResult {
-    render(app, &caller, params.get("id"), &params, None).await
+pub(super) async fn show(app: AppState, viewer: Viewer, params: Params) -> PageResult {
+    render(app, &viewer, params.get("id"), &params, None).await
 }
 
 /// `/ui/explain?task=…`, with `tags` or `alert`, and `at`: the same page, with an explanation at
 /// the top.
-pub(super) async fn explain(
-    app: AppState,
-    caller: Extension<Caller>,
-    params: Params,
-) -> PageResult {
-    let result = ask(&app, &params).await;
+pub(super) async fn explain(app: AppState, viewer: Viewer, params: Params) -> PageResult {
+    let result = match ask(&app, &viewer.caller, &params).await {
+        // Only this status makes the browser ask for a login.
+        Err(error) if error.status == StatusCode::UNAUTHORIZED => return Err(error.into()),
+        result => result,
+    };
     let id = result.as_ref().map_or(params.get("task"), |explanation| &explanation.task);
-    let answer = answer(&params, &result);
+    let answer = answer(&viewer, &params, &result);
     // The alerts of a deleted task stay in the history.
     if app.tasks.task(id).is_none() && (result.is_ok() || id.is_empty()) {
-        let content = html! { h1 { "Explanation" } (explanation_card(id, &params, &answer)) };
-        return layout::page(&app, Tab::Tasks, "Explanation", content).await;
+        let content =
+            html! { h1 { "Explanation" } (explanation_card(&viewer.caller, id, &params, &answer)) };
+        return layout::page(&app, &viewer, Tab::Tasks, "Explanation", content).await;
     }
-    render(app, &caller, id, &params, Some(answer)).await
+    render(app, &viewer, id, &params, Some(answer)).await
 }
 
 async fn render(
     app: AppState,
-    caller: &Caller,
+    viewer: &Viewer,
     id: &str,
     params: &Params,
     answer: Option<Html>,
@@ -101,7 +103,7 @@ async fn render(
 
     let alerts = AlertFilter::for_task(id);
     let pending = inspect::alerts::read(&app.tasks, &[id.to_owned()], &alerts.selector).await;
-    let shows_script = caller.has(Needs::Api);
+    let shows_script = viewer.caller.has(Needs::Api);
     audit::record_read(shows_script.then(|| rpc::RegisterKey::task(id)));
     let unmatched = match (&inspection.unmatched, &plan) {
         (Some(unmatched), _) => Some(unmatched.describe(shows_script)),
@@ -140,18 +142,19 @@ async fn render(
                 @if let Some(text) = description(&task.script) { p #description { (cut(&text, LINE)) } }
             }
             div .buttons {
-                a .button .primary href={ "preview?id=" (encoded_id) } { "Preview a change" }
+                @if viewer.may(Needs::Api) { a .button .primary href={ "preview?id=" (encoded_id) } { "Preview a change" } }
+                @else { (viewer.login_link(Needs::Api, "preview a change")) }
                 a .button href=(alerts.address()) { "View alerts" }
             }
         }
         @if let Some((tone, text)) = &notice { p #reason .notice .sentence .(tone) { (cut(text, PARAGRAPH)) } }
         @if let Some(unmatched) = &unmatched { p #unmatched .notice { (cut(unmatched, PARAGRAPH)) } }
-        @if let Some(answer) = &answer { (explanation_card(id, params, answer)) }
+        @if let Some(answer) = &answer { (explanation_card(&viewer.caller, id, params, answer)) }
         div #columns .columns .graph-first {
             div { @if !nodes.is_empty() { (card("Nodes", &graph(nodes))) } }
             div {
                 (pending_alerts(&pending, &alerts))
-                @if answer.is_none() { (explanation_card(id, params, &html! {})) }
+                @if answer.is_none() { (explanation_card(&viewer.caller, id, params, &html! {})) }
                 @if let Some(usage) = inspection.usage { (activity_card(&health, usage)) }
                 @if !inspection.arrivals.is_empty() { (arrivals_card(&inspection.arrivals)) }
                 @if let Some(event_time) = &inspection.event_time { (event_time_card(event_time)) }
@@ -179,13 +182,13 @@ async fn render(
                 }
                 @if shows_script {
                     (card("Script", &html! { pre { code { (highlight(&cut(&script, MAX_SCRIPT))) } } }))
-                } @else {
+                } @else if viewer.is_anonymous() {
                     p .meta { a href={ "script?id=" (encoded_id) } { "Log in to see the script" } }
                 }
             }
         }
     };
-    layout::page(&app, Tab::Tasks, &format!("Task {}", cut(id, NAME)), content).await
+    layout::page(&app, viewer, Tab::Tasks, &format!("Task {}", cut(id, NAME)), content).await
 }
 
 /// `, runs on host-a:9092, host-b:9092`

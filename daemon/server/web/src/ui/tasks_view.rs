@@ -11,6 +11,7 @@ use dataplane::definition::{TaskDefinition, TaskKind};
 use maud::{Html, html};
 use model::Time;
 use notify::Selector;
+use platform::access::auth::permissions::Needs;
 use platform::system::clock;
 use rules::inspect;
 
@@ -19,10 +20,25 @@ use super::filter::{AlertFilter, contains, search_words};
 use super::layout::{self, PAGE_ROWS, Tab, first_row, paged_in, task_address};
 use super::rows::level_counts;
 use super::text::{LINE, NAME, address, cut, element_id, number, period};
+use super::viewer::Viewer;
 use crate::api::AppState;
 use crate::api::request::Params;
+use crate::api::response::{ApiError, ApiResult};
 
-pub(super) async fn show(app: AppState, params: Params) -> PageResult {
+/// The choices of the parameter `status`, worst first.
+const STATES: [HealthState; 8] = [
+    HealthState::Failing,
+    HealthState::Stopped,
+    HealthState::Degraded,
+    HealthState::Unknown,
+    HealthState::NoData,
+    HealthState::NoMatches,
+    HealthState::Ok,
+    HealthState::Disabled,
+];
+
+pub(super) async fn show(app: AppState, viewer: Viewer, params: Params) -> PageResult {
+    let status = parse_status(params.get("status"))?;
     let words = search_words(&params);
     let matches = |texts: &[&str]| {
         words.split_whitespace().all(|word| texts.iter().any(|text| contains(text, word)))
@@ -36,12 +52,22 @@ pub(super) async fn show(app: AppState, params: Params) -> PageResult {
         let worst_level = alerts_of(id).first().map(|worst| worst.alert.level);
         Reverse((worst_level, app.tasks.problem(id).is_some()))
     });
-    let from = first_row(&params, found.matching);
-    let ids = &found.ids[from..found.matching.min(from + PAGE_ROWS)];
+    // Without a filter, only the tasks of one page are asked for their health.
+    let mut health = None;
+    if let Some(status) = status {
+        let all = health.insert(inspect::health::read(&app.tasks, &found.ids).await);
+        found.ids.retain(|id| all.get(id.as_str()).is_some_and(|health| health.state == status));
+    }
+    let total = found.ids.len();
+    let from = first_row(&params, total);
+    let ids = &found.ids[from..total.min(from + PAGE_ROWS)];
     let live = inspect::alerts::read(&app.tasks, ids, &Selector::default()).await;
     let pending_of =
         |id: &str| live.pending().filter(|held| *held.alert.origin.task == *id).count();
-    let health = inspect::health::read(&app.tasks, ids).await;
+    let health = match health {
+        Some(all) => all,
+        None => inspect::health::read(&app.tasks, ids).await,
+    };
     // A task that has just been deleted gets no row.
     let rows = ids.iter().filter_map(|id| {
         let (task, _) = app.tasks.task(id)?;
@@ -50,21 +76,44 @@ pub(super) async fn show(app: AppState, params: Params) -> PageResult {
     let content = html! {
         div .heading {
             h1 { "Tasks" }
-            form #search role="search" action="tasks" {
-                input #q type="search" name="q" value=(words) aria-label="Search tasks"
-                    placeholder="Search" autocapitalize="off" autocomplete="off";
-                a .button href="preview" { "Preview a new rule" }
-            }
+            (controls(&words, status, &viewer))
         }
         @if found.total == 0 {
             p .card .empty { "No tasks yet. Create one with " code { "kapacitor apply" } "." }
         } @else if ids.is_empty() {
             p .card .empty { "No tasks match your search." }
         } @else {
-            (paged_in(table, rows, from, found.matching, &address("tasks", [("q", &*words)])))
+            (paged_in(table, rows, from, total, &address("tasks", [("q", &*words), ("status", params.get("status"))])))
         }
     };
-    layout::page(&app, Tab::Tasks, "Tasks", content).await
+    layout::page(&app, &viewer, Tab::Tasks, "Tasks", content).await
+}
+
+fn parse_status(text: &str) -> ApiResult<Option<HealthState>> {
+    let status = STATES.into_iter().find(|state| state.name() == text);
+    if status.is_none() && !text.is_empty() {
+        let known = STATES.map(HealthState::name).join(", ");
+        return Err(ApiError::bad(format!("unknown status {text:?}: expected one of {known}")));
+    }
+    Ok(status)
+}
+
+fn controls(words: &str, status: Option<HealthState>, viewer: &Viewer) -> Html {
+    html! {
+        form #search .wraps role="search" action="tasks" {
+            input #q type="search" name="q" value=(words) aria-label="Search tasks"
+                placeholder="Search" autocapitalize="off" autocomplete="off";
+            select #status name="status" aria-label="Status" {
+                option value="" { "Any status" }
+                @for state in STATES {
+                    option value=(state.name()) selected[status == Some(state)] { "Status: " (state.name().replace('-', " ")) }
+                }
+            }
+            noscript { button .button { "Apply" } }
+            @if viewer.may(Needs::Api) { a .button href="preview" { "Preview a new rule" } }
+            @else { (viewer.login_link(Needs::Api, "preview a rule")) }
+        }
+    }
 }
 
 /// The worst alerts of each task come first.

@@ -124,16 +124,20 @@ fn a_message_has_its_alerts_whatever_the_clocks_of_their_hosts_say() {
 }
 
 #[test]
-fn a_range_has_the_incidents_that_have_changed_or_paged_in_it() {
-    for (written, expect) in [
-        ("a:C@150", true),
-        ("a:C@50 a:O@150", true),
-        ("a:C@50>chat@51>escalation@150", true),
-        ("a:C@50>chat@51 a:C@150", false),
-        ("a:C@50>chat@51>escalation@250", false),
+fn a_range_has_the_incidents_that_were_firing_or_paged_in_it() {
+    for (written, is_ongoing, expect) in [
+        ("a:C@150", false, true),
+        ("a:C@50 a:O@150", false, true),
+        ("a:C@50 a:O@250", false, true),
+        ("a:C@50", true, true),
+        ("a:C@50 a:O@60>chat@150", false, true),
+        ("a:C@50", false, false),
+        ("a:C@50>chat@51 a:O@60", false, false),
+        ("a:C@250", true, false),
     ] {
         let incidents = Incident::split(records(written));
-        assert_eq!(incidents[0].has_news_in(&(second("100")..=second("200"))), expect, "{written}");
+        let range = second("100")..=second("200");
+        assert_eq!(incidents[0].is_in_range(&range, is_ongoing), expect, "{written}");
     }
 }
 

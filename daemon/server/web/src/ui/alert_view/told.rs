@@ -3,12 +3,13 @@
 use std::collections::BTreeMap;
 
 use alert::Level;
+use app::status::incidents::story::Story;
+use app::status::incidents::timeline::{is_unmatched, unsent};
 use maud::{Html, html};
 use notify::{DeliveryRecord, DeliveryState};
 
 use super::MAX_ITEMS;
-use super::story::Story;
-use crate::ui::deliveries::delivery;
+use crate::ui::sentences;
 use crate::ui::text::{NAME, cut, moment};
 
 pub(super) fn told(story: &Story) -> Html {
@@ -38,7 +39,7 @@ pub(super) fn told(story: &Story) -> Html {
                 @if outcome.state == DeliveryState::Sent {
                     li .dot .ok { b { (cut(&outcome.handler, NAME)) } " at " (moment(outcome.at)) }
                 } @else {
-                    (unsent(story, outcome))
+                    (sentences::outcome(&unsent(story, outcome)))
                 }
             }
             @for (handler, reason) in story.present.waiting.iter().take(MAX_ITEMS) {
@@ -46,19 +47,6 @@ pub(super) fn told(story: &Story) -> Html {
             }
         }
     }
-}
-
-/// True if the handler's `match` rejected the event. A `match` that failed has a reason instead.
-pub(super) fn is_unmatched(delivery: &DeliveryRecord) -> bool {
-    delivery.state == DeliveryState::Filtered && delivery.reason.is_empty()
-}
-
-/// Describes a delivery that is not recorded as sent.
-pub(super) fn unsent(story: &Story, outcome: &DeliveryRecord) -> Html {
-    if outcome.state != DeliveryState::Waiting || story.may_wait(outcome) {
-        return delivery(outcome);
-    }
-    html! { li .dot { b { (cut(&outcome.handler, NAME)) } " has no recorded delivery" } }
 }
 
 /// For each handler: its first message, or else why it has sent none. Messages come first.

@@ -2,6 +2,7 @@
 
 use alert::Level;
 use app::App;
+use app::status::incidents::story::Story;
 use dataplane::definition::TaskDefinition;
 use engine::{JudgedField, JudgedValues};
 use maud::{Html, html};
@@ -11,7 +12,6 @@ use replay::{Plot, SLOTS, Timeline};
 use rules::inspect::overview::{TaskInspection, plan_with_vars};
 use rules::preview::incident_plots::{IncidentPlot, PlotRange, PlotRequest};
 
-use super::story::Story;
 use crate::api::response::{ApiError, ApiResult};
 use crate::ui::plot::{HEIGHT, MAX_THRESHOLDS, Scale, plot, short};
 use crate::ui::preview_view::chart::{axis, bands, numbers, outline};

@@ -1,8 +1,7 @@
 //! Reads one incident: its events from the history, and the present state of its alert.
 
 use alert::{CurrentAlert, Level};
-use app::App;
-use app::status::incidents;
+use dataplane::cluster::member_handle::Gone;
 use engine::JudgedValues;
 use member::Member;
 use model::{Str, Time};
@@ -12,85 +11,104 @@ use notify::{
 };
 use platform::system::clock;
 
-use crate::api::response::ApiError;
-use crate::ui::PageResult;
-use crate::ui::incidents_view::InhibitedAlerts;
-use crate::ui::text::{PARAGRAPH, cut};
+use super::inhibited::InhibitedAlerts;
+use crate::App;
 
 /// Records of the alert that are read from the history.
 const MAX_RECORDS: usize = 1_000;
 
-pub(super) struct Story {
-    pub(super) now: Time,
-    pub(super) incident: Incident,
+/// Characters of an alert's details that are read.
+const MAX_DETAILS: usize = 4_000;
+
+/// Says which incident is meant. Apart from `id`, an empty text stands for any value.
+#[derive(Clone, Copy)]
+pub struct IncidentName<'a> {
+    pub id: &'a str,
+    pub topic: &'a str,
+    pub task: &'a str,
+    /// The rule in the alert's key. If no incident has it, any will do.
+    pub rule: &'a str,
+    /// The last incident that has begun by this time is meant.
+    pub at: Time,
+}
+
+pub struct Story {
+    pub now: Time,
+    pub incident: Incident,
     /// The alert as it is now while the incident lasts, and otherwise as it was at its peak.
-    pub(super) alert: CurrentAlert,
-    pub(super) is_firing: bool,
+    pub alert: CurrentAlert,
+    pub is_firing: bool,
     /// True if it would be firing now, but another alert inhibits it.
-    pub(super) is_inhibited: bool,
+    pub is_inhibited: bool,
     /// The other incidents of the alert, oldest first.
-    pub(super) others: Vec<Incident>,
+    pub others: Vec<Incident>,
     /// The time since which the history has all of the alert's incidents.
-    pub(super) complete_since: Option<Time>,
+    pub complete_since: Option<Time>,
     /// The members that did not respond.
-    pub(super) unanswered: Vec<String>,
-    pub(super) present: Present,
+    pub unanswered: Vec<String>,
+    pub present: Present,
     /// Those of the history. The silences and the acknowledgement of the present are not among them.
-    pub(super) activities: Vec<Activity>,
+    pub activities: Vec<Activity>,
     /// The last values before its recovery, for a day.
-    pub(super) kept_values: Option<JudgedValues>,
+    pub kept_values: Option<JudgedValues>,
 }
 
 /// The member's own data about an alert.
-pub(super) struct Present {
+pub struct Present {
     /// `None` if its topic no longer has it.
     alert: Option<CurrentAlert>,
     /// The details of its last event, as HTML for emails.
-    pub(super) details: String,
+    pub details: String,
     /// Includes those that have ended in the last day.
-    pub(super) silences: Vec<Silence>,
+    pub silences: Vec<Silence>,
     /// It may be that of another incident.
-    pub(super) acknowledgement: Option<Acknowledgement>,
+    pub acknowledgement: Option<Acknowledgement>,
     /// The handlers with `notify` that have not reported its level yet, and why.
-    pub(super) waiting: Vec<(Str, WaitReason)>,
+    pub waiting: Vec<(Str, WaitReason)>,
 }
 
 impl Story {
-    /// Reads the last incident that has begun by `at`. If none has `rule` in its key, any will do.
-    pub(super) async fn read(
-        app: &App,
-        topic: &str,
-        id: &str,
-        rule: &str,
-        at: Time,
-    ) -> PageResult<Self> {
+    /// Returns `None` if neither the history nor a topic has such an incident.
+    ///
+    /// # Errors
+    /// [`Gone`] if this member is shutting down.
+    pub async fn read(app: &App, name: IncidentName<'_>) -> Result<Option<Self>, Gone> {
+        let IncidentName { id, topic, task, rule, at } = name;
         let (own_topic, own_id) = (topic.to_owned(), Str::from(id));
-        let look = move |member: &Member| member.topics().alerts_with_id(&own_topic, &own_id);
+        let look = move |member: &Member| current_alerts(member, &own_topic, &own_id);
         let current = app.member.look(look).await?;
         let scope = IncidentScope::Alert(id.into());
         let query = IncidentQuery { scope, since: Time(i64::MIN), around: at, limit: MAX_RECORDS };
-        let (history, complete_since) = incidents::read(app, query).await?;
+        let (history, complete_since) = super::read(app, query).await?;
 
         // The history may be disabled, and has no recoveries of an alert with `noRecoveries`.
         let mut records = history.history;
         records.extend(current.iter().map(AlertRecord::from_current));
         let mut others = Incident::split(records);
-        others.retain(|incident| incident.is_in(topic));
-        let unknown = "incident not found: it may have expired from the alert history";
+        others.retain(|incident| {
+            (topic.is_empty() || incident.is_in(topic))
+                && (task.is_empty() || *incident.first().task == *task)
+        });
         let has_begun = |incident: &Incident| incident.start <= at;
         let is_own = |incident: &Incident| has_begun(incident) && *incident.first().rule == *rule;
         let index = others.iter().rposition(is_own).or_else(|| others.iter().rposition(has_begun));
-        let incident = others.remove(index.ok_or_else(|| ApiError::missing(unknown))?);
+        let Some(index) = index else { return Ok(None) };
+        let incident = others.remove(index);
         others.retain(|other| other.first().task == incident.first().task);
 
-        let (own_topic, key) = (topic.to_owned(), incident.first().key_in_topic());
+        let own_state = current.iter().find(|alert| alert.origin.task == incident.first().task);
+        let topic = match incident.topic().or(own_state.map(|alert| &alert.topic)) {
+            Some(found) if topic.is_empty() => found.clone(),
+            _ => topic.into(),
+        };
+        let (own_topic, key) = (topic.clone(), incident.first().key_in_topic());
         let mut present =
             app.member.look(move |member| Present::read(member, &own_topic, &key)).await?;
         let firing = present.alert.clone().filter(|alert| incident.is_firing_as(alert));
         let is_firing = firing.is_some();
         let is_inhibited =
             !is_firing && InhibitedAlerts::read(app, &[&incident]).await.contains(&incident);
-        let alert = firing.unwrap_or_else(|| present.annotate(incident.to_alert(topic)));
+        let alert = firing.unwrap_or_else(|| present.annotate(incident.to_alert(&topic)));
         if others.last().is_some_and(|latest| latest.start > incident.start) {
             present.waiting.clear();
         }
@@ -108,8 +126,8 @@ impl Story {
             kept_values: None,
         };
         (story.activities, story.kept_values) =
-            incidents::read_details(app, story.activity_query()).await;
-        Ok(story)
+            super::read_details(app, story.activity_query()).await;
+        Ok(Some(story))
     }
 
     pub(super) fn activity_query(&self) -> ActivityQuery {
@@ -126,12 +144,12 @@ impl Story {
     }
 
     /// True if it is firing or inhibited.
-    pub(super) fn is_ongoing(&self) -> bool {
+    pub fn is_ongoing(&self) -> bool {
         self.is_firing || self.is_inhibited
     }
 
     /// The event time of its end, as far as that is known.
-    pub(super) fn end(&self) -> Option<Time> {
+    pub fn end(&self) -> Option<Time> {
         (!self.is_ongoing()).then(|| self.incident.end().unwrap_or(self.incident.last().time))
     }
 
@@ -140,26 +158,26 @@ impl Story {
     }
 
     /// The time by which the members knew of its end, or else the present.
-    pub(super) fn until(&self) -> Time {
+    pub fn until(&self) -> Time {
         let Some(end) = self.end() else { return self.now.max(self.incident.start) };
         self.incident.changes().map(|record| record.raised).fold(end, Time::max)
     }
 
     /// The acknowledgement that applies now.
-    pub(super) fn acknowledgement(&self) -> Option<&Acknowledgement> {
+    pub fn acknowledgement(&self) -> Option<&Acknowledgement> {
         let acknowledgement = self.present.acknowledgement.as_ref()?;
         (self.is_firing && acknowledgement.covers(&self.alert)).then_some(acknowledgement)
     }
 
     /// The times at which it has reached each level, up to its end.
-    pub(super) fn levels(&self) -> Vec<(Time, Level)> {
+    pub fn levels(&self) -> Vec<(Time, Level)> {
         let mut levels = self.incident.levels();
         levels.extend(self.end().map(|end| (end, Level::Ok)));
         levels
     }
 
     /// Like [`Self::levels`], with the alert's other incidents that overlap a time range.
-    pub(super) fn levels_within(&self, (from, to): (Time, Time)) -> Vec<(Time, Level)> {
+    pub fn levels_within(&self, (from, to): (Time, Time)) -> Vec<(Time, Level)> {
         let mut levels = self.levels();
         for other in &self.others {
             let end = other.end().unwrap_or(other.last().time);
@@ -174,14 +192,14 @@ impl Story {
 
     /// True if a delivery is recorded as waiting, but the record is out of date: the alert has
     /// changed its level since, or [`Present::waiting`] has the current reason.
-    pub(super) fn is_outdated(&self, record: &AlertRecord, delivery: &DeliveryRecord) -> bool {
+    pub fn is_outdated(&self, record: &AlertRecord, delivery: &DeliveryRecord) -> bool {
         delivery.state == DeliveryState::Waiting
             && (self.is_listed(delivery) || record.level != self.incident.last().level)
     }
 
     /// False if nothing confirms that a delivery still waits. Its sender may be gone, and the
     /// record of its outcome with it.
-    pub(super) fn may_wait(&self, delivery: &DeliveryRecord) -> bool {
+    pub fn may_wait(&self, delivery: &DeliveryRecord) -> bool {
         self.is_listed(delivery) || (self.is_firing && delivery.topic != self.alert.topic)
     }
 
@@ -189,6 +207,15 @@ impl Story {
         delivery.topic == self.alert.topic
             && self.present.waiting.iter().any(|(handler, _)| *handler == delivery.handler)
     }
+}
+
+/// The states of an id in a topic or, if `topic` is empty, in all topics.
+fn current_alerts(member: &Member, topic: &str, id: &Str) -> Vec<CurrentAlert> {
+    let topics = member.topics();
+    if !topic.is_empty() {
+        return topics.alerts_with_id(topic, id);
+    }
+    topics.names().flat_map(|topic| topics.alerts_with_id(topic, id)).collect()
 }
 
 impl Present {
@@ -202,7 +229,7 @@ impl Present {
             alert: topics.alert(topic, key),
             details: topics
                 .stored(topic, key)
-                .map_or_default(|state| cut(&state.details, PARAGRAPH)),
+                .map_or_default(|state| state.details.chars().take(MAX_DETAILS).collect()),
             silences: member.silences().cloned().collect(),
             acknowledgement: member.acknowledgements().get(alert::split_key(key).0).cloned(),
             waiting,
