@@ -30,7 +30,7 @@ use crate::order::{Stage, Stamp};
 use crate::plan::{Link, Plan, PlannedNode};
 use crate::source::Sources;
 use crate::split_points::SplitPoints;
-use crate::task::{Dropped, FailedMessages, Settings, World};
+use crate::task::{Dropped, FailedMessages, Settings, UnseenNames, World};
 use crate::timers::Timers;
 use crate::trace::Trace;
 
@@ -164,7 +164,7 @@ pub(crate) struct NodeInfo {
     pub(crate) id: usize,
     pub(crate) name: Str,
     /// The line of the script; 0 if it has none.
-    line: u32,
+    pub(crate) line: u32,
     children: Arc<[Link]>,
     watchers: Arc<[usize]>,
     observers: Arc<[usize]>,
@@ -190,6 +190,8 @@ pub(crate) struct NodeInfo {
     pub(crate) errors: u64,
     /// `None` until the first error.
     pub(crate) failed: Option<Box<FailedMessages>>,
+    /// `None` once the node has seen all names that it needs.
+    pub(crate) unseen: Option<Box<UnseenNames>>,
     /// Moving average of the execution time per message, in nanoseconds.
     pub(crate) average: f64,
     answers: u64,
@@ -235,6 +237,7 @@ impl Slot {
         lead: Duration,
     ) -> Self {
         let is_ordered = stages.iter().any(Option::is_some);
+        let needed = if planned.quiet { Vec::new() } else { planned.definition.needed_names() };
         let info = NodeInfo {
             id: planned.id,
             name: planned.name.clone(),
@@ -249,6 +252,7 @@ impl Slot {
             is_filter: matches!(planned.kind.label, "from" | "where")
                 && !planned.has_stateful_lambda,
             is_empty: true,
+            unseen: UnseenNames::new(needed),
             ..NodeInfo::default()
         };
         let stages = if is_ordered { stages } else { Box::default() };

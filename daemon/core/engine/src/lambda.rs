@@ -82,6 +82,7 @@ impl Expression {
             out.report_out_of_order(point);
             return None;
         }
+        out.note_names(point);
         let env = Env { now: out.now(), zone: &self.zone, seed: self.seed, work: &Work::default() };
         let result = run(&env);
         if result.is_err() && out.is_other_part(point, self.references()) {

@@ -56,12 +56,13 @@ pub use inhibit::Inhibitors;
 pub use last_seen::{READ_OVERLAP, Seen, SeriesKey, USUAL_AGE};
 pub use memory_budget::Budget;
 pub use node::Edge;
-pub use node::alert::{AlertOutline, HeldAlert, Hold, JudgedField, JudgedValues};
+pub use node::alert::{AlertOutline, HeldAlert, Hold, JudgedField, JudgedValues, TimerReset};
 pub use node::deadman::DeadmanTexts;
+pub use node::join::StalledInput;
 pub use node::query::{PastQueries, UserQuery};
 pub use order::DEFAULT_LATENESS;
 pub use plan::{
-    AlertOptions, AlertPath, Condition, Defect, Definition, PathNode, Plan, PlanError,
+    AlertOptions, AlertPath, Condition, Defect, Definition, PathNode, Plan, PlanError, SeriesOfId,
     is_never_true,
 };
 pub use query_result::{Series, SeriesList};

@@ -434,6 +434,16 @@ pub(crate) trait RunningNode: Send {
         None
     }
 
+    /// See [`crate::Task::query_failure`]. `outage` is the ongoing one.
+    fn query_failure(&self, _outage: Option<&crate::Outage>) -> Option<String> {
+        None
+    }
+
+    /// See [`crate::Task::stalled_inputs`].
+    fn stalled_inputs(&self) -> Vec<join::StalledInput> {
+        Vec::new()
+    }
+
     /// Number of groups with state (`working_cardinality`).
     fn cardinality(&self) -> usize {
         0

@@ -12,6 +12,7 @@ mod missing_barrier;
 mod mistakes;
 pub(crate) mod needed_names;
 mod order_stages;
+mod series_of_id;
 mod silence;
 mod tags;
 
@@ -30,6 +31,7 @@ pub use self::defects::Defect;
 use self::fingerprint::Calls;
 pub(crate) use self::lookback::Lookback;
 pub(crate) use self::order_stages::Ordering;
+pub use self::series_of_id::SeriesOfId;
 pub(crate) use self::silence::{AlertSilence, SilenceReaders, WindowSilence};
 pub use self::tags::is_never_true;
 pub(crate) use self::tags::{is_always_true, lineage};

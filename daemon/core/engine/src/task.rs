@@ -23,6 +23,7 @@ mod shedding;
 mod snapshot;
 mod stats;
 mod time_slice;
+mod unseen_names;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -48,6 +49,7 @@ pub use self::shedding::Shed;
 use self::stats::Throughput;
 pub use self::stats::{EdgeStats, NodeStats, TaskStats};
 pub(crate) use self::time_slice::TimeSlice;
+pub(crate) use self::unseen_names::UnseenNames;
 use crate::effect::{Answer, Effect, Token};
 use crate::graph::{Graph, Slot};
 use crate::last_seen::Seen;

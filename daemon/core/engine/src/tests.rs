@@ -13,6 +13,7 @@ mod data_flow;
 mod edited_filters;
 mod edits;
 mod expiry;
+mod explain;
 mod fleet;
 mod flow;
 mod forget;

@@ -5,6 +5,7 @@ use model::Str;
 use crate::JudgedValues;
 use crate::graph::Out;
 use crate::message::PointView;
+use crate::task::UnseenNames;
 use crate::trace::{Trace, Visit};
 
 impl Out<'_> {
@@ -14,6 +15,14 @@ impl Out<'_> {
 
     pub(crate) fn note_recovered(&self, task: &Str, id: &Str, values: &dyn Fn() -> JudgedValues) {
         self.world.note_recovered(task, id, values);
+    }
+
+    /// Records which names a point has that a condition is about to test.
+    #[inline]
+    pub(crate) fn note_names(&mut self, point: PointView<'_>) {
+        if self.info.unseen.is_some() {
+            UnseenNames::note(&mut self.info.unseen, point);
+        }
     }
 
     #[inline]

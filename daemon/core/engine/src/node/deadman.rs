@@ -71,7 +71,7 @@ impl Deadman {
     }
 
     /// Replaces the placeholders in a template of [`DeadmanTexts`].
-    fn fill_in(&self, template: &str) -> Str {
+    pub(super) fn fill_in(&self, template: &str) -> Str {
         let interval = self.interval.to_go_string();
         template.replace("NODE_NAME", &self.watched).replace("INTERVAL", &interval).into()
     }

@@ -9,6 +9,7 @@
 mod barriers;
 mod matching;
 mod merge;
+mod stalled;
 mod waiting;
 
 use std::collections::{BTreeMap, VecDeque};
@@ -20,6 +21,7 @@ use tick::{ArgType, Signature};
 use self::barriers::Barriers;
 use self::matching::Matching;
 use self::merge::Merger;
+pub use self::stalled::StalledInput;
 use super::{NodeDefinition, NodeKind, Property, RunningNode, StartContext, prefixes};
 use crate::graph::{Doubt, Out};
 use crate::group::Groups;
@@ -348,6 +350,14 @@ impl RunningNode for JoinNode {
             }
         }
         self.held = 0;
+    }
+
+    fn stalled_inputs(&self) -> Vec<StalledInput> {
+        let names = &self.join.names;
+        let own = self.groups.iter().filter_map(|(group, Pending { times, heads, .. })| {
+            StalledInput::find(group, names, heads, |last| stalled::first_after(times, last))
+        });
+        own.chain(self.matching.iter().flat_map(|on| on.stalled_inputs(names))).collect()
     }
 
     fn cardinality(&self) -> usize {

@@ -34,7 +34,7 @@ use crate::message::GroupedPoint;
 use crate::size::{Allowance, Measurement};
 use crate::snapshot::codec::{Codec as _, Decoded, Decoder, codec};
 use crate::snapshot::{Resumption, SavedFields, SnapshotOrigin};
-use crate::task::{GroupState, LastData, Settings, StateVisitor};
+use crate::task::{GroupState, LastData, Outage, Settings, StateVisitor};
 
 const NO_INFLUXDB: &str = "InfluxDB not configured, cannot query InfluxDB for batch query";
 
@@ -161,6 +161,7 @@ impl NodeDefinition for QueryDefinition {
             expiring: start.plan.expiring_after(start.name),
             last: None,
             last_result: None,
+            last_error: None,
             batches: 0,
             points: 0,
         }))
@@ -247,6 +248,8 @@ struct QueryNode {
     last: Option<Time>,
     /// The wall-clock time of the last result that wasn't empty.
     last_result: Option<Time>,
+    /// Set if the last query failed.
+    last_error: Option<String>,
     batches: i64,
     points: i64,
 }
@@ -328,12 +331,14 @@ impl RunningNode for QueryNode {
         }
         let Next::Answer { tick, sent } = self.next else { return };
         self.last = Some(tick);
+        self.last_error = None;
         out.record_time(out.now().since(sent).to_std());
         let series = match answer {
             Answer::Series(series) => series,
             Answer::Failed(why) => {
                 self.next = self.recovery.after_failure(&self.schedule, tick, sent, out);
-                out.error(why);
+                out.error(&why);
+                self.last_error = Some(why);
                 return;
             }
             Answer::Http { .. } | Answer::Replicas(_) => Vec::new(),
@@ -364,6 +369,15 @@ impl RunningNode for QueryNode {
     fn last_data(&self) -> Option<LastData> {
         let interval = self.next.tick().zip(self.last).map(|(next, last)| next.since(last));
         Some(LastData { at: self.last_result?, interval: interval.unwrap_or_default() })
+    }
+
+    fn query_failure(&self, outage: Option<&Outage>) -> Option<String> {
+        match (self.next, outage) {
+            (Next::Influxdb { .. }, Some(Outage { why, .. })) => {
+                Some(format!("the task can't run its queries while InfluxDB is unavailable: {why}"))
+            }
+            _ => Some(format!("the task's last query failed: {}", self.last_error.as_ref()?)),
+        }
     }
 
     fn finish(&mut self, _: &mut Out<'_>) {

@@ -36,7 +36,7 @@ impl Plan {
     }
 
     /// The measurement of a node's data. `None` if a node renames it, or the data decides.
-    fn name_at(&self, node: &PlannedNode) -> Option<Str> {
+    pub(super) fn name_at(&self, node: &PlannedNode) -> Option<Str> {
         for node in self.ancestors(node) {
             if let Some(from) = node.get::<FromDefinition>() {
                 return Some(from.filter.measurement.clone()).filter(|name| !name.is_empty());
@@ -54,7 +54,7 @@ impl Plan {
         None
     }
 
-    fn group_tags_at(&self, node: &PlannedNode) -> Option<Vec<Str>> {
+    pub(super) fn group_tags_at(&self, node: &PlannedNode) -> Option<Vec<Str>> {
         match self.grouping_at(node)? {
             Grouping::Tags(names) => Some(names),
             Grouping::Star(_) => None,

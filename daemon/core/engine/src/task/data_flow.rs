@@ -39,6 +39,13 @@ impl Task {
         self.graph.slots.iter().filter_map(|slot| slot.node.last_data())
     }
 
+    /// Why a batch task gets no data at present: the last query of one of its nodes has failed, or
+    /// an outage holds back a query that is due.
+    pub fn query_failure(&self) -> Option<String> {
+        let outage = self.outage().filter(|outage| outage.end.is_none());
+        self.graph.slots.iter().find_map(|slot| slot.node.query_failure(outage))
+    }
+
     /// The wall-clock time at which data last reached an alert or an output. Points that wait in a
     /// window or an aggregate count too, unless that node's previous result was filtered out.
     pub fn last_match(&self) -> Option<Time> {

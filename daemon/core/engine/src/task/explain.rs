@@ -6,6 +6,8 @@ use model::{Str, Tags, Time};
 use serde::{Deserialize, Serialize};
 
 use super::Task;
+use crate::node::alert::{AlertNode, TimerReset};
+use crate::node::join::StalledInput;
 use crate::trace::{NodeTrace, Trace};
 
 /// What a node knows about one group.
@@ -70,6 +72,22 @@ impl Task {
         for slot in &self.graph.slots {
             slot.node.visit_states(now, &mut |tags, state| visit(slot.info.id, tags, state));
         }
+    }
+
+    /// The last reset of `.for()` for the alerts that haven't fired since, each with the id of its
+    /// node. A node remembers only the latest few hundred.
+    pub fn timer_resets(&self) -> impl Iterator<Item = (usize, &TimerReset)> {
+        self.graph.slots.iter().flat_map(|slot| {
+            let resets = slot.node.as_alert().into_iter().flat_map(AlertNode::timer_resets);
+            resets.map(|reset| (slot.info.id, reset))
+        })
+    }
+
+    /// The inputs that keep a join from producing results, each with the id of that node.
+    pub fn stalled_inputs(&self) -> impl Iterator<Item = (usize, StalledInput)> {
+        self.graph.slots.iter().flat_map(|slot| {
+            slot.node.stalled_inputs().into_iter().map(|input| (slot.info.id, input))
+        })
     }
 
     /// Begins to record what the nodes do with the series that has these tags.

@@ -12,6 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use model::{Duration, Group, Str, Time};
 
 use super::barriers::Barriers;
+use super::stalled::{StalledInput, first_after};
 use super::waiting::Specific;
 use super::{Arrival, MAX_HELD};
 use crate::group::{Grouper, Grouping, Groups};
@@ -97,6 +98,14 @@ impl Matching {
         let tags = on.iter().collect::<BTreeSet<_>>().len();
         let grouper = Grouper::new(Grouping::tags(on.to_vec()));
         Self { grouper, tags, inputs, lateness, state: MatchingState::default() }
+    }
+
+    /// `names` are those of the inputs.
+    pub(super) fn stalled_inputs(&self, names: &[Str]) -> impl Iterator<Item = StalledInput> {
+        self.state.groups.iter().filter_map(|(group, OnGroup { marks, specific, matched, .. })| {
+            let waiting = |last| specific.first_after(last).or(first_after(matched, last));
+            StalledInput::find(group, names, marks, waiting)
+        })
     }
 
     fn is_specific(&self, group: &Group) -> bool {

@@ -55,6 +55,11 @@ impl Specific {
         all.filter(|waiting| is_live(deleted, waiting))
     }
 
+    /// The time of the oldest entry that is later than `time`.
+    pub(super) fn first_after(&self, time: Option<Time>) -> Option<Time> {
+        super::stalled::first_after(&self.by_time, time)
+    }
+
     /// Removes the entries of one time and returns their number.
     pub(super) fn remove(&mut self, time: Time) -> usize {
         let count = self.by_time.remove(&time).map_or(0, |waiting| waiting.len());

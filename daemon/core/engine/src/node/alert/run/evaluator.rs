@@ -17,6 +17,7 @@ use crate::node::alert::keep_for::Keeping;
 use crate::node::alert::last_data::LastData;
 use crate::node::alert::level_tracker::{LevelTracker, Rules};
 use crate::node::alert::pending::Delay;
+use crate::node::alert::resets::TimerResets;
 use crate::node::alert::shared_tags::SharedTags;
 use crate::node::alert::states::{AlertState, StateSlot};
 use crate::node::alert::templates::{GroupTexts, TemplateData, Templates};
@@ -36,6 +37,7 @@ pub(in crate::node::alert) struct Evaluator {
     /// An empty state, for the conditions of groups that have none.
     blank: Box<ConditionState>,
     pub(in crate::node::alert) delay: Option<Delay>,
+    pub(super) resets: TimerResets,
     pub(super) keeping: Option<Keeping>,
     /// `None` if only points and barriers let the time of `delay` and `keeping` pass.
     pub(in crate::node::alert) silence: Option<AlertSilence>,
@@ -95,6 +97,7 @@ impl Evaluator {
             conditions,
             blank: Box::default(),
             delay: alert.delay.map(|duration| Delay { duration, is_used }),
+            resets: TimerResets::default(),
             keeping: alert.keep.map(|duration| Keeping { duration, is_used }),
             silence: start.plan.alert_silence(start.name).filter(|_| start.lateness().0 > 0),
             shared_tags: None,

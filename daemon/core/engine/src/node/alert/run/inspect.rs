@@ -9,6 +9,7 @@ use super::life_cycle::Phase;
 use super::{AlertNode, Evaluator};
 use crate::message::PointView;
 use crate::node::alert::judged_values::JudgedValues;
+use crate::node::alert::resets::TimerReset;
 use crate::node::alert::states::AlertState;
 use crate::task::{ActiveAlert, GroupState};
 
@@ -42,6 +43,11 @@ impl AlertNode {
         let silent =
             |state: &AlertState| state.values.id().cloned().zip(state.last.no_data_since(now));
         states.filter_map(silent).collect()
+    }
+
+    /// See [`crate::Task::timer_resets`].
+    pub(crate) fn timer_resets(&self) -> impl Iterator<Item = &TimerReset> {
+        self.evaluator.resets.iter()
     }
 
     /// The recent values of the alert with this ID, if it is firing.

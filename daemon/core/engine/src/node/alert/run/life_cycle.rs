@@ -40,6 +40,8 @@ use crate::message::PointView;
 use crate::node::alert::conditions::Judgement;
 use crate::node::alert::judged_values::ValueLog;
 use crate::node::alert::level_tracker::LevelChange;
+use crate::node::alert::pending::Pending;
+use crate::node::alert::resets::TimerReset;
 use crate::node::alert::states::{AlertState, StateSlot};
 use crate::order::Timing;
 use crate::task::DropReason;
@@ -131,7 +133,14 @@ impl Evaluator {
             // OK ⇄ pending → firing: `.for()` delays a higher level.
             if let Some(delay) = &self.delay {
                 let id = || self.id(point);
+                let pending = state.pending.as_deref().filter(|_| current == Level::Ok);
+                let awaited = pending.and_then(Pending::next);
                 level = delay.apply(&mut state.pending, current, judgement, end, id, out);
+                if let Some(awaited) = awaited
+                    && (level != Level::Ok || state.pending.is_none())
+                {
+                    self.leave_pending(awaited, level, point, end);
+                }
             }
             // Firing ⇄ recovering → OK: `.keepFor()` delays a lower level.
             if let Some(keeping) = &self.keeping {
@@ -147,6 +156,24 @@ impl Evaluator {
             *slot = None;
         }
         event
+    }
+
+    /// Remembers whether a pending alert has fired or returned to OK, which `next` tells.
+    #[cold]
+    fn leave_pending(
+        &mut self,
+        (since, level): (Time, Level),
+        next: Level,
+        point: PointView<'_>,
+        at: Time,
+    ) {
+        let is_of_whole_group = self.templates.group_determines_id(point, point.name);
+        let tags = if is_of_whole_group { point.group.tags() } else { point.tags };
+        if next == Level::Ok {
+            self.resets.add(TimerReset { tags: tags.clone(), level, since, at });
+        } else {
+            self.resets.remove(tags);
+        }
     }
 
     /// True if the data may take an alert from `current` to `judged`. Otherwise it is ignored.
