@@ -6,6 +6,7 @@ pub mod disagreements;
 pub mod findings;
 pub mod health;
 pub mod live;
+mod outage;
 pub mod overview;
 pub mod series_state;
 pub mod stats;

@@ -93,6 +93,8 @@ pub struct Tasks {
     booting: BootingTasks,
     /// The worst problem of each task that has any, by task id.
     problems: Mutex<BTreeMap<String, TaskProblem>>,
+    /// See [`Self::set_query_failures`].
+    query_failures: Mutex<BTreeMap<String, String>>,
 }
 
 impl Tasks {
@@ -123,6 +125,7 @@ impl Tasks {
             is_held: AtomicBool::new(false),
             booting: BootingTasks::default(),
             problems: Mutex::default(),
+            query_failures: Mutex::default(),
         })
     }
 

@@ -11,6 +11,7 @@ use model::{Duration, Str, Time};
 use platform::system::clock;
 
 use super::live::{self, LiveQuestion, TASKS_PER_QUESTION};
+use super::outage;
 use crate::tasks::Tasks;
 
 /// Data, matches and dropped points all count as recent for at least this long.
@@ -24,8 +25,10 @@ const MISSED_INTERVALS: i64 = 2;
 struct Facts {
     /// Why the task can't evaluate its data.
     failure: Option<String>,
-    /// What the list of problems says about the task.
+    /// An outage of its input, or else what the list of problems says about the task.
     problem: Option<String>,
+    /// A tag or field that a condition reads, but that no point has had.
+    unseen_name: Option<String>,
     /// When the task last dropped a point, and why.
     loss: Option<(Time, String)>,
     /// The measurements or queries that have delivered data since the task started.
@@ -52,7 +55,11 @@ pub async fn read(tasks: &Tasks, ids: &[String]) -> BTreeMap<Str, Health> {
 
 /// Like [`read`], but a task that doesn't run on this member counts as stopped.
 pub(super) async fn read_here(tasks: &Tasks, ids: &[String]) -> BTreeMap<Str, Health> {
-    let look = |running: &RunningTask| (observe(running), running.replica.input().clone());
+    let sources = tasks.runner.ingest.sources.clone();
+    let look = move |running: &RunningTask| {
+        let facts = Facts { problem: outage::describe(&sources, running), ..observe(running) };
+        (facts, running.replica.input().clone())
+    };
     let mut running = tasks.runner.look_at(ids, look).await;
 
     let mut all = BTreeMap::new();
@@ -70,7 +77,8 @@ pub(super) async fn read_here(tasks: &Tasks, ids: &[String]) -> BTreeMap<Str, He
             },
             (TaskStatus::Enabled, Some((mut facts, input))) => {
                 facts.sources.extend(written_measurements(tasks, &task, &input));
-                decide(Facts { failure, problem: tasks.problem(id), ..facts }, clock::now())
+                facts.problem = facts.problem.or_else(|| tasks.problem(id));
+                decide(Facts { failure, ..facts }, clock::now())
             }
         };
         all.insert(id.as_str().into(), health);
@@ -101,6 +109,7 @@ fn observe(running: &RunningTask) -> Facts {
         loss: dropped.chain(errors).chain(gap).chain(lag).max_by_key(|(at, _)| *at),
         sources: task.last_results().chain(last_point).collect(),
         last_match: task.last_match(),
+        unseen_name: task.unseen_name().map(|error| error.to_string()),
         ..Facts::default()
     }
 }
@@ -126,7 +135,7 @@ fn written_measurements(tasks: &Tasks, task: &TaskDefinition, input: &TaskInput)
 
 /// Returns the first state that applies: failing, no data, degraded, no matches, or OK.
 fn decide(facts: Facts, now: Time) -> Health {
-    let Facts { failure, problem, loss, sources, last_match } = facts;
+    let Facts { failure, problem, unseen_name, loss, sources, last_match } = facts;
     let last_data = sources.iter().map(|source| source.at).max();
 
     // Each source is judged by its own interval.
@@ -145,7 +154,7 @@ fn decide(facts: Facts, now: Time) -> Health {
             None => "the task has received no data since it started",
         };
         (HealthState::NoData, problem.unwrap_or_else(|| silence.to_owned()))
-    } else if let Some(reason) = problem.or(loss) {
+    } else if let Some(reason) = problem.or(loss).or(unseen_name) {
         (HealthState::Degraded, reason)
     } else if last_match < recent_since {
         let reason = "data is arriving, but none of it has reached an alert or output recently";
@@ -197,6 +206,7 @@ mod tests {
             ("dropped a point long ago", Facts { loss: loss(6), ..working() }, Ok),
             ("drops all points", Facts { loss: loss(0), ..facts(&[(0, 1)], None) }, Degraded),
             ("has a problem", Facts { problem: why(), ..working() }, Degraded),
+            ("reads an unseen name", Facts { unseen_name: why(), ..working() }, Degraded),
             ("a problem and no data", Facts { problem: why(), ..facts(&[], None) }, NoData),
             ("fails", Facts { failure: why(), loss: loss(0), ..working() }, Failing),
             ("fails without data", Facts { failure: why(), ..facts(&[], None) }, Failing),

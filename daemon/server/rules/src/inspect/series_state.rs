@@ -5,12 +5,13 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use dataplane::definition::TaskResult;
 use dataplane::runner::workers::RunningTask;
-use engine::{DroppedSeries, GroupState, SeriesKey, Task};
+use engine::{DroppedSeries, GroupState, SeriesKey, StalledInput, Task, TimerReset};
 use model::{Duration, Str, Tags, Time};
 use platform::system::clock;
 use serde::{Deserialize, Serialize};
 
 use super::live::{self, LiveQuestion};
+use super::outage;
 use crate::tasks::Tasks;
 
 /// Maximum number of groups of one node. As many again may have an alert that is firing or pending.
@@ -44,6 +45,18 @@ pub struct SeriesState {
     pub is_catching_up: bool,
     /// What the list of problems says about the task.
     pub problem: Option<String>,
+    /// An outage that keeps the task from getting data, as a clause.
+    #[serde(default)]
+    pub outage: Option<String>,
+    /// See [`Task::stalled_inputs`].
+    #[serde(default)]
+    pub stalled_inputs: Vec<(usize, StalledInput)>,
+    /// See [`Task::timer_resets`].
+    #[serde(default)]
+    pub timer_resets: Vec<(usize, TimerReset)>,
+    /// See [`Task::unseen_name`].
+    #[serde(default)]
+    pub unseen_name: Option<String>,
 }
 
 impl SeriesState {
@@ -103,7 +116,9 @@ pub(super) async fn read_here(
         return Err(error);
     }
     let drains_queue = request.drains_queue;
+    let sources = tasks.runner.ingest.sources.clone();
     let look = move |running: &RunningTask| SeriesState {
+        outage: outage::describe(&sources, running),
         is_catching_up: !running.replica.is_live(),
         ..read_state(running.task(), &request, clock::now())
     };
@@ -124,6 +139,7 @@ pub fn read_state(task: &Task, request: &SeriesRequest, now: Time) -> SeriesStat
         failure: task.failure().map(|failure| (failure.node, failure.error.text)),
         delay: task.delay(),
         is_fed_directly: task.seen.is_fed_directly,
+        unseen_name: task.unseen_name().map(|error| error.to_string()),
         ..SeriesState::default()
     };
     let mut values = BTreeMap::<&Str, BTreeSet<&Str>>::new();
@@ -133,6 +149,11 @@ pub fn read_state(task: &Task, request: &SeriesRequest, now: Time) -> SeriesStat
     let is_possible = |(name, value): &(Str, Str)| {
         value.is_empty() || values.get(name).is_none_or(|known| known.contains(value))
     };
+    let stalled = task.stalled_inputs().filter(|(_, input)| input.group.iter().all(is_possible));
+    found.stalled_inputs = stalled.take(MAX_GROUPS).collect();
+    let resets = task.timer_resets().filter(|(_, reset)| reset.tags.iter().all(is_possible));
+    found.timer_resets = resets.map(|(node, reset)| (node, reset.clone())).collect();
+
     let mut counts = BTreeMap::<(usize, bool), usize>::new();
     task.visit_states(now, |node, group, state| {
         let is_active = matches!(state, GroupState::Active(_));

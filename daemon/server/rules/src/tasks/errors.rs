@@ -44,10 +44,12 @@ impl Tasks {
 
     /// Returns the reason why an enabled task can't evaluate its data, whether it runs or not.
     pub(crate) fn failure(&self, id: &str, state: &RunState) -> Option<String> {
-        self.run_error(id, state).or_else(|| {
+        let fatal_problem = || {
             let problems = self.problems.lock();
             problems.get(id).filter(|problem| problem.is_fatal).map(|problem| problem.text.clone())
-        })
+        };
+        let query_failure = || self.query_failures.lock().get(id).cloned();
+        self.run_error(id, state).or_else(fatal_problem).or_else(query_failure)
     }
 
     /// Returns the reason why an enabled task is not processing points.
@@ -67,6 +69,12 @@ impl Tasks {
     /// Sets the worst problem of each task that has any, by task id.
     pub fn set_problems(&self, problems: BTreeMap<String, TaskProblem>) {
         *self.problems.lock() = problems;
+    }
+
+    /// Sets the [failure](engine::Task::query_failure) of each batch task that has one, by task id.
+    /// It changes the task's status at once, whereas a problem has to last before it raises an alert.
+    pub fn set_query_failures(&self, failures: BTreeMap<String, String>) {
+        *self.query_failures.lock() = failures;
     }
 
     /// Returns what the list of problems says about a task.

@@ -62,6 +62,7 @@ impl Tasks {
             self.runner.member.tell(Input::TaskFailed(id.into()));
         }
         self.problems.lock().remove(id);
+        self.query_failures.lock().remove(id);
         self.update_run_state(id, |state| {
             state.bytes = 0;
             state.executing = started.is_ok() && runs_here;

@@ -98,6 +98,7 @@ struct TaskFacts {
     has_data: bool,
     halted: Vec<(Str, Halt)>,
     failing: Vec<(Str, engine::Failure)>,
+    query_failures: BTreeMap<String, String>,
     lagging: BTreeMap<replica::Cause, Vec<Str>>,
     gaps: Vec<(Str, replica::Gap)>,
     lacking_past_points: Vec<(Str, Time)>,
@@ -109,6 +110,7 @@ struct TaskFacts {
 /// What is wrong with one running task.
 struct TaskSymptoms {
     failure: Option<engine::Failure>,
+    query_failure: Option<String>,
     /// Why it has been behind for long or often.
     cause: Option<replica::Cause>,
     /// The number of points that its queue has dropped.
@@ -223,6 +225,7 @@ impl Observer {
             has_data,
             halted,
             failing: failing_tasks,
+            query_failures,
             lagging: lagging_tasks,
             gaps,
             lacking_past_points,
@@ -276,6 +279,7 @@ impl Observer {
         let stopped = app.tasks.stopped().into_iter().map(|(id, _)| (id.into(), Halt::NotLive));
         self.problems.lock().set_halted(stopped.chain(halted));
         app.tasks.set_problems(self.problems.by_task());
+        app.tasks.set_query_failures(query_failures);
 
         // All members find problems, but only the first one for their topic raises the alerts.
         if !is_first {
@@ -300,19 +304,30 @@ impl Observer {
         let poll_errors = Arc::new(self.app.ingest.sources.read().poll_errors());
         let look = move |running: &RunningTask| {
             let failure = running.task().failure();
+            let query_failure = running.task().query_failure();
             let cause = running.replica.lag().lasting_cause(clock::instant()).cloned();
             let dropped = running.queue.dropped();
             let mistimed: Vec<_> = running.task().dropped().lasting(now).cloned().collect();
             let gap = running.gap.as_deref().cloned();
             let ready = running.task().cannot_alert_until(now);
             let is_well = failure.is_none()
+                && query_failure.is_none()
                 && cause.is_none()
                 && dropped == 0
                 && mistimed.is_empty()
                 && gap.is_none()
                 && ready.is_none();
-            let symptoms = (!is_well)
-                .then(|| Box::new(TaskSymptoms { failure, cause, dropped, mistimed, gap, ready }));
+            let symptoms = (!is_well).then(|| {
+                Box::new(TaskSymptoms {
+                    failure,
+                    query_failure,
+                    cause,
+                    dropped,
+                    mistimed,
+                    gap,
+                    ready,
+                })
+            });
             let halt = find_halt(running.replica.is_live(), running.replica.input(), &poll_errors);
             (running.task().has_had_data(), halt, symptoms)
         };
@@ -335,7 +350,9 @@ impl Observer {
             }
 
             let Some(symptoms) = symptoms else { continue };
-            let TaskSymptoms { failure, cause, dropped, mistimed, gap, ready } = *symptoms;
+            let TaskSymptoms { failure, query_failure, cause, dropped, mistimed, gap, ready } =
+                *symptoms;
+            facts.query_failures.extend(query_failure.map(|why| (id.to_string(), why)));
             if let Some(until) = ready {
                 facts.lacking_past_points.push((id.clone(), until));
             }
