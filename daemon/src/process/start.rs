@@ -122,7 +122,7 @@ async fn start_parts(
     }
     let first_passes = connect_influxdbs(&app).await?;
 
-    let problems = Arc::<Problems>::default();
+    let problems = app.problems.clone();
     let (stopped_sender, stopped) = oneshot::channel();
     let (rpc_stop, rpc) = serve_rpc(&app, &problems, sockets.rpc);
     let member = &app.member;

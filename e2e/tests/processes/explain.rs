@@ -211,6 +211,41 @@ fn the_hour_before_shows_resets_and_a_series_that_has_stopped() {
 }
 
 #[test]
+fn the_condition_is_blamed_only_if_nothing_else_is_the_cause() {
+    let (member, mut influxd) = site();
+    let now = SystemTime::UNIX_EPOCH.elapsed().expect("after 1970").as_secs();
+    let write = |series: &str, age: u64| {
+        influxd.write("telegraf", &format!("{series} {}000000000", now - age));
+    };
+
+    // The task is younger than the high value, which only a replay can find.
+    for (value, age) in [(1, 180), (99, 120), (1, 60)] {
+        write(&format!("short,host=db1 v={value}"), age);
+    }
+    member.define("short", &script("short", "ALERT.for(5m)"));
+    write("short,host=db1 v=1", 0);
+    explains(&member, "short", "host=db*", "within-limit", "the 5m that .for() requires");
+    assert!(member.cli(&["explain", "short/db1"]).out.contains(".for() requires"));
+    assert!(member.cli(&["explain", "short/bd1"]).out.contains(r#"did you mean "db1"?"#));
+    assert!(member.cli(&["explain", "short", "host!=db1"]).out.starts_with("No data"));
+
+    let join = r#"|join(stream|from('mem').groupBy('host')).as('cpu', 'mem')|alert().crit(lambda: "cpu.v" > 90)"#;
+    member.define("cpu", &script("cpu", join));
+    write("mem,host=db1 v=1", 100);
+    write("cpu,host=db1 v=1", 100);
+    explains(&member, "cpu", "host=db1", "within-limit", "false for cpu.v=1");
+    write("cpu,host=db1 v=99", 50);
+    explains(&member, "cpu", "host=db1", "within-limit", "cpu.v=1 (values from ");
+    write("cpu,host=db1 v=99", 0);
+    explains(&member, "cpu", "host=db1", "no-data", "waiting for its input 'mem'");
+
+    influxd.kill();
+    explains(&member, "short", "host=db1", "no-data", "InfluxDB has been unavailable");
+    let health = &member.json("/tasks/short?health=true").expect("shown")["health"];
+    assert_eq!(health["state"], "degraded", "{health}");
+}
+
+#[test]
 fn a_join_is_explained_by_all_of_its_inputs() {
     let (member, influxd) = site();
     let judge = r#".as('a', 'b')|alert().crit(lambda: "a.v" > "b.v")"#;

@@ -1,6 +1,6 @@
 //! Explains why a task has or has not sent an alert for a series.
 //!
-//! 1. `subject` finds the task and the tags, also from the id of an alert.
+//! 1. `subject` finds the task and the `selection` of series, also from the id of an alert.
 //! 2. `points` or `queries` finds the selected series, with their latest data.
 //! 3. A `task_copy` of the task computes the values from that data. Its effects are discarded.
 //! 4. `rule` puts them beside the state of the running task, which alone decides the level.
@@ -8,7 +8,8 @@
 //! 6. `look_back` adds the `reasons` that lie in the past, for the most noteworthy series.
 //!
 //! For an earlier time, `earlier_time` puts a replay in the place of the running task. An
-//! alert that has ended, or was firing at an earlier time, is a `past_incident`.
+//! alert that has ended, or was firing at an earlier time, is a `past_incident`. A caller who may
+//! not read the rule gets only that, from `without_rule`.
 
 mod course;
 mod earlier_time;
@@ -16,6 +17,7 @@ mod handlers;
 mod incident;
 mod look_back;
 mod near_silence;
+mod never_fired;
 mod past_incident;
 mod points;
 mod queries;
@@ -23,8 +25,10 @@ mod ranking;
 mod reasons;
 mod rule;
 mod sample;
+mod selection;
 mod subject;
 mod task_copy;
+mod without_rule;
 mod words;
 
 use std::cmp::Reverse;
@@ -36,7 +40,8 @@ use dataplane::cluster::member_handle::Gone;
 use dataplane::definition::{TaskDefinition, TaskError, TaskKind, TaskStatus};
 use engine::{ActiveAlert, AlertPath, GroupState, Plan, SeriesKey, Settings};
 use futures::future::try_join_all;
-use model::{Str, Tags, Time};
+use model::{Str, Time};
+use notify::{InvalidMatcher, Matchers};
 use platform::system::{audit, clock};
 use rules::inspect;
 use rules::inspect::findings::{Finding, FindingKind};
@@ -50,6 +55,7 @@ use self::look_back::Past;
 pub use self::rule::closed_filter;
 use self::rule::{Sources, Story};
 use self::sample::Samples;
+use self::selection::SeriesSelection;
 use self::subject::Subject;
 use self::task_copy::TaskCopy;
 use crate::App;
@@ -65,6 +71,14 @@ pub enum ExplainError {
     UnknownTask { id: String, advice: String },
     #[error("no current or past alert named {0:?}: see `kapacitor history`")]
     UnknownAlert(String),
+    /// The question fits several alerts or tasks, or selects no alert and names no task.
+    #[error("{0}")]
+    Ambiguous(String),
+    #[error(transparent)]
+    Matcher(#[from] InvalidMatcher),
+    /// The caller has only [`Access::Alerts`], and the question isn't about an existing alert.
+    #[error("only an alert that exists can be explained without reading its rule")]
+    NeedsRules,
     /// The task cannot be run on the data of the time that was asked for.
     #[error("cannot replay that time: {0}")]
     Replay(String),
@@ -79,15 +93,26 @@ pub type ExplainResult<T> = Result<T, ExplainError>;
 
 /// What someone wants to have explained.
 pub struct Question {
-    /// The id of a task, or else of an alert. May be empty if `alert` is not.
+    /// The id of a task, or else of an alert, or else more matchers. May be empty if `alert` or
+    /// `matchers` is not.
     pub task: String,
-    /// The id of an alert. Unless it is empty, it selects the series in place of `selected`.
+    /// The id of an alert. Unless it is empty, it selects the series in place of `matchers`.
     pub alert: String,
-    pub selected: Tags,
+    pub matchers: Matchers,
     /// How long to wait for the next point.
     pub wait: Duration,
     /// Set if the question is about an earlier time.
     pub at: Option<Time>,
+    pub access: Access,
+}
+
+/// What the caller may see.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Access {
+    /// Alerts and their notifications, as with the permission `read`.
+    Alerts,
+    /// Also scripts, vars and data, as with the permission `api`.
+    Rules,
 }
 
 /// One request, with the task that it is about.
@@ -98,22 +123,25 @@ struct Inquiry<'a> {
     settings: Settings,
     /// Set if the request names an alert, whose tags are then the selected ones.
     alert: Option<Str>,
-    selected: Tags,
+    selection: SeriesSelection,
     /// How long to wait for the next point.
     wait: Duration,
     /// Set if the request is about an earlier time.
     at: Option<Time>,
 }
 
-/// Explains an alert, or the selected series of a task. The result has points, conditions and
-/// handlers, so the caller needs the permission `api`.
+/// Explains an alert, or the selected series of a task.
 ///
 /// # Errors
 /// [`ExplainError::UnknownTask`] or [`ExplainError::UnknownAlert`] if the subject does not exist.
-/// The other variants mean that its data cannot be replayed, its task cannot be asked, or this
-/// member is stopping. A task that is disabled or invalid is an explanation, not an error.
+/// See the other variants, too. A task that is disabled or invalid is an explanation, not an error.
 pub async fn explain(app: &App, question: Question) -> ExplainResult<Explanation> {
-    let mut explanation = Box::pin(inquire(app, question)).await?;
+    let subject = Box::pin(subject::find(app, &question)).await?;
+    if question.access == Access::Alerts {
+        return without_rule::explain(app, subject).await;
+    }
+
+    let mut explanation = Box::pin(inquire(app, question, subject)).await?;
     if let Some((task, _)) = app.tasks.task(&explanation.task) {
         let defects = block_in_place(|| inspect::findings::defects(&app.tasks, &task));
         let Explanation { verdict, notes, .. } = &mut explanation;
@@ -125,13 +153,13 @@ pub async fn explain(app: &App, question: Question) -> ExplainResult<Explanation
     Ok(explanation)
 }
 
-async fn inquire(app: &App, question: Question) -> ExplainResult<Explanation> {
-    let Subject { task: id, alert, selected, incident } = subject::find(app, &question).await?;
+async fn inquire(app: &App, question: Question, subject: Subject) -> ExplainResult<Explanation> {
+    let Subject { task: id, alert, selection, incident, .. } = subject;
     let Question { wait, at, .. } = question;
     let Some((task, _)) = app.tasks.task(&id) else {
         let incident = incident.ok_or_else(|| subject::unknown_task(app, &id))?;
         let past = Past::unknown("the task no longer exists");
-        return past_incident::explain(app, None, &selected, &incident, &past).await;
+        return past_incident::explain(app, None, &selection.tags, &incident, &past).await;
     };
     // An explanation quotes the script.
     audit::record_read([rpc::RegisterKey::task(&id)]);
@@ -145,11 +173,12 @@ async fn inquire(app: &App, question: Question) -> ExplainResult<Explanation> {
         (Err(error), None) => return Ok(not_running(&id, &error.to_string())),
         (Err(_), Some(incident)) => {
             let past = Past::unknown("the task's script is no longer valid");
-            return past_incident::explain(app, Some(&task), &selected, incident, &past).await;
+            return past_incident::explain(app, Some(&task), &selection.tags, incident, &past)
+                .await;
         }
     };
     let settings = app.runner.settings(&task);
-    Box::pin(Inquiry { app, task, plan, settings, alert, selected, wait, at }.run(incident)).await
+    Box::pin(Inquiry { app, task, plan, settings, alert, selection, wait, at }.run(incident)).await
 }
 
 /// An explanation that has a verdict, but no series.
@@ -172,14 +201,16 @@ fn not_running(task: &str, why: &str) -> Explanation {
 
 impl Inquiry<'_> {
     async fn run(mut self, incident: Option<IncidentAt>) -> ExplainResult<Explanation> {
-        let paths: Vec<_> = self.plan.alert_paths().collect();
+        let nodes = &self.selection.nodes;
+        let is_selected = |path: &AlertPath| nodes.is_empty() || nodes.contains(&path.alert.id);
+        let paths: Vec<_> = self.plan.alert_paths().filter(is_selected).collect();
         let sets_tags = paths.iter().flat_map(|path| &path.before).any(|node| node.sets_tags);
         if self.alert.is_some() && sets_tags && self.task.kind == TaskKind::Stream {
-            self.selected = points::stored_tags(&self).await;
+            self.selection.tags = points::stored_tags(&self).await;
         }
 
         if let Some(incident) = incident {
-            let Self { app, task, selected, .. } = &self;
+            let Self { app, task, selection: SeriesSelection { tags: selected, .. }, .. } = &self;
             let past = look_back::around(&self, &paths, selected, &incident).await;
             return past_incident::explain(app, Some(task), selected, &incident, &past).await;
         }
@@ -207,7 +238,7 @@ impl Inquiry<'_> {
 
         let alerts = AlertSnapshot::take(self.app).await?;
         self.add_alerts_of_topics(&mut state, &alerts, paths);
-        samples.add_groups(&state, &self.selected);
+        samples.add_groups(&state, &self.selection);
         if samples.all.is_empty() && samples.awaited.is_some() {
             samples.absence = self.closed_filter(paths).await.or(samples.absence);
         }
@@ -229,7 +260,7 @@ impl Inquiry<'_> {
                 stories
                     .extend(reached.map(|path| rule::tell(sample, path, &trace, &state, sources)));
             }
-            ranking::choose(stories, self.alert.as_ref())
+            ranking::choose(stories, self)
         });
 
         let is_active = stories.iter().any(|story| story.active.is_some());
@@ -257,14 +288,32 @@ impl Inquiry<'_> {
                 waits_for = None;
                 mistake
             }
-            (None, None) => samples.absence.clone().unwrap_or_else(words::no_alert_node),
+            (None, None) => self.without_series(&samples, &state),
         };
+        waits_for = waits_for.filter(|_| state.outage.is_none());
 
         notes.extend(samples.notes.iter().cloned());
         notes.extend(notes_on_task(&findings, &state, verdict.cause));
         notes.retain(|note| !verdict.answer.contains(note));
         let waits_for = waits_for.map(str::to_owned);
         Ok(Explanation { series, notes, waits_for, ..only(id, verdict) })
+    }
+
+    /// The verdict if there is no series to tell about.
+    fn without_series(&self, samples: &Samples, state: &SeriesState) -> Verdict {
+        match (&state.outage, samples.absence.clone()) {
+            (Some(outage), Some(failed)) if failed.cause == Cause::Error => {
+                Cause::Error.because(words::sentence(&format!("The query can't run: {outage}")))
+            }
+            (Some(outage), _) => words::no_data(outage),
+            (None, Some(absence)) => absence,
+            (None, None) => match self.selection.describe() {
+                Some(selection) if self.selection.has_patterns() => {
+                    words::no_data(&format!("none of the task's series matches {selection}"))
+                }
+                _ => words::no_data("these series don't reach any of the task's alert nodes"),
+            },
+        }
     }
 
     /// Sorts the stories, and looks back on the first one, whose verdict is the answer.
@@ -312,7 +361,7 @@ impl Inquiry<'_> {
     fn state_request(&self, samples: &Samples) -> SeriesRequest {
         SeriesRequest {
             task: self.task.id.clone(),
-            selected: self.selected.clone(),
+            selected: self.selection.tags.clone(),
             series: samples.all.iter().map(|sample| sample.tags.clone()).collect(),
             keys: samples
                 .all
@@ -334,7 +383,8 @@ impl Inquiry<'_> {
     ) {
         let task_alerts = alerts.matching(|alert| {
             *alert.origin.task == *self.task.id
-                && engine::tags_agree(&alert.origin.tags, &self.selected)
+                && engine::tags_agree(&alert.origin.tags, &self.selection.tags)
+                && self.selection.fits_patterns(&alert.origin.tags)
         });
         for alert in task_alerts.iter().map(|listed| listed.alert).take(sample::MAX_SERIES) {
             let mut nodes = paths.iter().map(|path| &path.alert);
@@ -396,15 +446,11 @@ impl Inquiry<'_> {
 fn notes_on_task(findings: &[Finding], state: &SeriesState, cause: Cause) -> Vec<String> {
     let mut notes: Vec<_> =
         findings.iter().map(|finding| words::sentence(&finding.to_string())).collect();
-    if state.is_catching_up {
-        notes.push(
-            "The task is catching up on earlier points, and will evaluate new ones afterwards."
-                .into(),
-        );
-    }
+    notes.extend(state.is_catching_up.then(|| words::CATCHING_UP.to_owned()));
     let is_news = findings.is_empty() && cause != Cause::Error;
     if is_news {
-        notes.extend(state.problem.as_deref().map(words::sentence));
+        let problem = state.problem.as_deref().or(state.unseen_name.as_deref());
+        notes.extend(problem.map(words::sentence));
     }
     notes
 }

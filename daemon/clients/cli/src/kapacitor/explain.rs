@@ -6,22 +6,23 @@ use anstyle::Style;
 use client::explain::{Cause, Explanation, Step, split_times};
 use jiff::tz::TimeZone;
 use model::Time;
+use notify::Matchers;
 
-use crate::command::{Call, Command, CommandResult, FORMAT};
+use crate::command::{Call, Command, CommandResult, FORMAT, Failure};
 use crate::dates;
 use crate::flags::Flag;
 use crate::terminal::{self, CYAN, PLAIN, YELLOW};
 
 pub(crate) const COMMAND: Command = Command {
     name: "explain",
-    arguments: "<task ID or alert ID>",
+    arguments: "<task ID or alert ID> [matcher]...",
     about: "Explains why a task did or didn't send an alert.\n\
             Traces a series through the rule and its handlers, without changing anything:\n  \
-            kapacitor explain cpu-high -tag host=db1\n\
+            kapacitor explain cpu-high host=db1\n\
             Pass an alert ID to find out why you were paged, even after the alert has \
-            recovered:\n  kapacitor explain cpu-high/db1",
+            recovered, or why it has never fired:\n  kapacitor explain cpu-high/db1",
     flags: &[
-        Flag::value("tag", "NAME=VALUE", "select the series by tag; may be repeated"),
+        Flag::value("tag", "NAME=VALUE", "a matcher for a tag; may be repeated"),
         Flag::value(
             "alert",
             "ID",
@@ -45,13 +46,14 @@ const DEFAULT_WAIT: &str = "20s";
 const SUBJECT_CHARS: usize = 44;
 
 async fn run(call: Call) -> CommandResult {
-    let [id] = call.exactly("Must specify one alert ID, or one task ID with -tag NAME=VALUE")?;
+    let (id, matchers) = split_arguments(call.arguments())?;
     let wait = call.value("wait").or((!call.is_json()).then_some(DEFAULT_WAIT));
     let wait = wait.filter(|wait| !["0", "0s"].contains(wait));
     wait.map(dates::duration).transpose()?;
     let tags = call.line.flags.iter().filter(|(name, _)| *name == "tag");
     let mut query: Vec<_> = tags.map(|(name, value)| (*name, value.as_str())).collect();
     query.push(("task", id));
+    query.extend(matchers.into_iter().map(|matcher| ("match", matcher)));
     query.extend(call.value("alert").map(|alert| ("alert", alert)));
     let at = call.value("at").map(|at| dates::earlier(at, dates::now(), &call.environment.zone));
     let at = at.transpose()?.map(|at| at.to_string());
@@ -78,6 +80,20 @@ async fn run(call: Call) -> CommandResult {
     }
     let output = call.show(&explanation, || as_text(&explanation));
     Ok(if call.is_json() { output } else { output.styled(line_style) })
+}
+
+/// Returns the ID and the matchers. If all arguments look like matchers, the first takes the place of
+/// the ID, because only the server knows whether an alert is called `host=db1`.
+fn split_arguments(arguments: Vec<&str>) -> Result<(&str, Vec<&str>), Failure> {
+    let (mut matchers, ids): (Vec<_>, Vec<_>) =
+        arguments.into_iter().partition(|argument| Matchers::are_in(argument));
+    match ids[..] {
+        [id] if !id.is_empty() => Ok((id, matchers)),
+        [] if !matchers.is_empty() => Ok((matchers.remove(0), matchers)),
+        _ => Err(Failure::usage(
+            "Must specify one alert ID, or one task ID and matchers such as host=db1",
+        )),
+    }
 }
 
 /// Sets the answer and the names of series apart from the indented lines below them.

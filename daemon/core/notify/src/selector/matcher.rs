@@ -74,6 +74,14 @@ impl Matcher {
         &self.field
     }
 
+    /// The only value that it accepts, if it's written as one.
+    pub fn only_value(&self) -> Option<&str> {
+        match &self.value {
+            Value::Exact(value) if !self.is_negated => Some(value),
+            _ => None,
+        }
+    }
+
     /// True if it looks at the task, under either of its names.
     pub fn is_about_task(&self) -> bool {
         self.field == Field::Task || matches!(&self.field, Field::Tag(name) if name == ALERT_NAME)

@@ -23,7 +23,7 @@ use super::handlers::{self, CLOCK_MARGIN, NOT_KNOWN, Outcome};
 use super::rule::{self, Sources, Story};
 use super::sample::Samples;
 use super::task_copy::{REPLAYS, TaskCopy, Trace};
-use super::words::{self, TOO_SLOW, time};
+use super::words::{TOO_SLOW, time};
 use super::{ExplainError, ExplainResult};
 use super::{Inquiry, incident, only, points, queries, ranking};
 use crate::App;
@@ -59,10 +59,14 @@ pub(super) async fn explain(
         let reached = paths.iter().filter(|path| sample.reaches(path));
         stories.extend(reached.map(|path| rule::tell(sample, path, trace, state, sources)));
     }
-    let (stories, mut notes) = ranking::choose(stories, inquiry.alert.as_ref());
+    let (stories, mut notes) = ranking::choose(stories, inquiry);
     let stories = stories.into_iter().map(|story| with_history(inquiry, story, at));
     let series = inquiry.conclude(try_join_all(stories).await?, true).await?;
 
+    let verdict = match series.first() {
+        Some(first) => first.verdict.clone(),
+        None => inquiry.without_series(&samples, &SeriesState::default()),
+    };
     notes.extend(samples.notes);
     notes.push(if series.is_empty() {
         format!("Showing the state at {}.", time(at))
@@ -73,8 +77,6 @@ pub(super) async fn explain(
         let modified = time(inquiry.task.modified);
         notes.push(format!("The replay uses a later version of the task, saved at {modified}."));
     }
-    let verdict = series.first().map(|first| first.verdict.clone()).or(samples.absence);
-    let verdict = verdict.unwrap_or_else(words::no_alert_node);
     Ok(Explanation { series, notes, ..only(&inquiry.task.id, verdict) })
 }
 
@@ -201,7 +203,10 @@ pub(super) async fn deliveries(
 
     let mut outcomes = Vec::new();
     for (name, record) in recorded {
+        let queued = handlers::queued(app, &name, Some(&record), waits.get(&name));
+        let queued = queued.filter(|_| is_current);
         let (cause, result) = match mismatches.get(&name) {
+            _ if let Some(why) = &queued => (Cause::NotDelivered, why.clone()),
             Some(mismatch) if record.state == DeliveryState::Filtered => {
                 (Cause::NoHandler, handlers::no_match(Some(mismatch)))
             }
@@ -214,7 +219,9 @@ pub(super) async fn deliveries(
         };
         steps.push(Step::new(place, &subject, result));
         if cause != Cause::NoHandler {
-            outcomes.push(Outcome { cause, is_held: waits.contains_key(&name), handler: subject });
+            let failure = queued.or_else(|| handlers::failed(&subject, &record));
+            let is_held = waits.contains_key(&name);
+            outcomes.push(Outcome { cause, is_held, handler: subject, failure });
         }
     }
 

@@ -18,10 +18,10 @@ use tokio::time::timeout;
 
 use super::ExplainResult;
 use super::Inquiry;
-use super::near_silence;
 use super::rule::Story;
 use super::task_copy::TaskCopy;
 use super::words::time;
+use super::{incident, near_silence};
 use crate::App;
 use crate::status::alerts::{AlertSnapshot, Selection};
 use crate::status::history;
@@ -53,14 +53,16 @@ pub(super) struct Outcome {
     /// True if the handler is holding the alert back right now.
     pub(super) is_held: bool,
     pub(super) handler: String,
+    /// Why it hasn't been delivered, as a clause.
+    pub(super) failure: Option<String>,
 }
 
 impl Outcome {
     pub(super) fn clause(&self) -> String {
         let handler = &self.handler;
         match self.cause {
+            _ if let Some(failure) = &self.failure => failure.trim_end_matches('.').to_owned(),
             Cause::Sent => "a notification was sent".to_owned(),
-            Cause::NotDelivered => format!("delivery to {handler} failed"),
             Cause::Silenced => "a silence blocked the notification".to_owned(),
             Cause::Inhibited => "another alert inhibited the notification".to_owned(),
             Cause::Acknowledged => "it was acknowledged, so it doesn't escalate".to_owned(),
@@ -106,9 +108,10 @@ async fn recorded(
         all.sort_by_key(|record| record.raised);
         Some(all)
     };
-    let records = read.await?;
-    let own = records.into_iter().rev().filter(|record| record.id == *id);
-    Some(latest_outcomes(own.take_while(|record| record.level == level)))
+    let mut records = read.await?;
+    records.retain(|record| record.id == *id);
+    records.extend(incident::fired_again(&records, level));
+    Some(latest_outcomes(records.into_iter().rev().take_while(|record| record.level == level)))
 }
 
 /// `records` are the events of one level, newest first.
@@ -172,15 +175,21 @@ pub(super) async fn follow(
     let mut outcomes = Vec::new();
     for route in &routes {
         let name = route.handler.name();
-        let (cause, result) = outcome(route, deliveries.get(&name), is_firing);
+        let record = deliveries.get(&name);
         let subject = if AnonymousTopic::is(&name.topic) {
             name.handler.to_string()
         } else {
             format!("{}/{}", name.topic, name.handler)
         };
+        let queued = queued(inquiry.app, &name, record, route.waits.as_ref());
+        let failure = queued.clone().or_else(|| failed(&subject, record?));
+        let (cause, result) = match queued {
+            Some(why) => (Some(Cause::NotDelivered), why),
+            None => outcome(route, record, is_firing),
+        };
         story.steps.push(Step::new(if is_firing { "handler" } else { "then" }, &subject, result));
         let is_held = route.waits.is_some();
-        outcomes.extend(cause.map(|cause| Outcome { cause, is_held, handler: subject }));
+        outcomes.extend(cause.map(|cause| Outcome { cause, is_held, handler: subject, failure }));
     }
 
     let is_own = |alert: &alert::CurrentAlert| alert.key() == active.alert.key();
@@ -400,6 +409,27 @@ pub(super) fn attempt(
         }
         _ => return None,
     })
+}
+
+/// A clause with the error of an attempt that has failed.
+pub(super) fn failed(handler: &str, record: &DeliveryRecord) -> Option<String> {
+    let (cause, _) = attempt(record)?;
+    (cause == Cause::NotDelivered)
+        .then(|| format!("delivery to {handler} failed: {}", record.reason))
+}
+
+/// A clause for a notification that is due, but hasn't been attempted because its receiver keeps
+/// failing. The history has that error only for the alerts that were attempted.
+pub(super) fn queued(
+    app: &App,
+    handler: &HandlerName,
+    record: Option<&DeliveryRecord>,
+    waits: Option<&WaitReason>,
+) -> Option<String> {
+    let is_due = record?.state == DeliveryState::Waiting
+        && waits.is_none_or(|reason| matches!(reason, WaitReason::Delivery));
+    let problem = is_due.then(|| app.problems.of_receiver(handler))??;
+    Some(format!("it's still queued, because {problem}"))
 }
 
 /// When a handler will send an alert that is still pending.

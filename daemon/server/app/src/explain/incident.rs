@@ -59,7 +59,28 @@ pub(super) fn events_of_level<'a>(
     runs.rfind(|run| run[0].key() <= change.key()).filter(|run| run[0].level == change.level)
 }
 
+/// The record of an alert that has this level again after its last recorded event has ended it.
+///
+/// A batch alert can fire again for the same old row. Both events then share one record, and only
+/// its later deliveries show the second one.
+pub(super) fn fired_again(records: &[AlertRecord], level: Level) -> Option<AlertRecord> {
+    let end =
+        records.iter().max_by_key(|record| record.raised).filter(|last| last.level == Level::Ok)?;
+    let mut again = records.iter().rfind(|record| record.level == level)?.clone();
+    again.deliveries.retain(|delivery| delivery.at >= end.raised);
+    again.raised = again.deliveries.iter().map(|delivery| delivery.at).min()?;
+    Some(again)
+}
+
 impl IncidentAt {
+    /// The incident of an alert that is firing at this level now.
+    pub(super) fn ongoing(incidents: &[Incident], level: Level) -> Option<Self> {
+        let open = Self::find(incidents, None).filter(|incident| incident.recovery().is_none());
+        open.or_else(|| {
+            Some(Self { changes: vec![fired_again(incidents.last()?.records(), level)?], rise: 0 })
+        })
+    }
+
     /// The incident that was going on at a time. Without a time, it is the latest one.
     pub(super) fn find(incidents: &[Incident], at: Option<Time>) -> Option<Self> {
         let all = incidents.iter().filter(|incident| incident.first().level > Level::Ok);

@@ -1,12 +1,13 @@
 //! Gathers the evidence that [`super::reasons`] decides on: the history, silences,
 //! acknowledgements, and a replay of the hour before.
 
+use std::collections::BTreeMap;
 use std::ops::Range;
 use std::slice;
 
 use client::explain::Cause;
 use dataplane::definition::{TaskDefinition, TaskKind};
-use engine::AlertPath;
+use engine::{AlertPath, TimerReset, tags_agree};
 use member::Member;
 use model::{Duration, Str, Tags, Time};
 use notify::{Activity, ActivityQuery, AlertRecord, EditVerb, HistoryQuery, RuleEdit};
@@ -17,7 +18,7 @@ use tokio::time::timeout;
 use super::course::{Course, Recorder};
 use super::incident::{self, IncidentAt};
 use super::reasons::{self, Edit, EditKind, Evidence, OLD, RECENT_EDIT, Reason};
-use super::rule::Story;
+use super::rule::{Story, too_short};
 use super::sample::shared_tags;
 use super::task_copy::{REPLAYS, TaskCopy};
 use super::{ExplainResult, Inquiry, handlers, near_silence, points, queries, words};
@@ -43,17 +44,26 @@ pub(super) struct Past<'a> {
     /// The alert node, if it is known.
     path: Option<&'a AlertPath>,
     course: Result<Course, String>,
+    /// The last reset of `.for()` in the course, unless the alert has fired since.
+    reset: Option<TimerReset>,
+    /// The caller may not see the rule, so only what people have done counts as a reason.
+    is_withheld: bool,
 }
 
 /// Why an incident has reached someone, in sentences.
 pub(super) struct Why {
+    /// Empty if the past is withheld, and no one has done anything.
     pub(super) reason: String,
     pub(super) details: Vec<String>,
 }
 
 impl Past<'_> {
     pub(super) fn unknown(why: &str) -> Self {
-        Self { path: None, course: Err(why.to_owned()) }
+        Self { path: None, course: Err(why.to_owned()), reset: None, is_withheld: false }
+    }
+
+    pub(super) fn withheld() -> Self {
+        Self { is_withheld: true, ..Self::unknown("") }
     }
 
     /// The recorded values that the conditions read, or else the first ones.
@@ -78,8 +88,11 @@ pub(super) async fn extend(
     };
 
     let incidents = incident::read(inquiry.app, &inquiry.task.id, id, inquiry.at).await?;
-    let is_meant = |incident: &IncidentAt| inquiry.at.is_some() || incident.recovery().is_none();
-    let why = if let Some(incident) = IncidentAt::find(&incidents, inquiry.at).filter(is_meant) {
+    let incident = match (inquiry.at, story.active) {
+        (None, Some(active)) => IncidentAt::ongoing(&incidents, active.alert.level),
+        (at, _) => IncidentAt::find(&incidents, at),
+    };
+    let why = if let Some(incident) = incident {
         let past = if is_stored {
             around(inquiry, slice::from_ref(story.path), &story.sample.tags, &incident).await
         } else {
@@ -170,7 +183,12 @@ pub(super) async fn why_paged(
         course: past.course.as_ref().map_err(String::as_str),
         now: clock::now(),
     };
-    let mut sentences = reasons::why_paged(&evidence).into_iter().flat_map(Reason::sentences);
+    let reasons = if past.is_withheld {
+        reasons::by_people(&evidence)
+    } else {
+        reasons::why_paged(&evidence)
+    };
+    let mut sentences = reasons.into_iter().flat_map(Reason::sentences);
     let reason = sentences.next().unwrap_or_default();
     Ok(Why { reason, details: near_miss.into_iter().chain(sentences).collect() })
 }
@@ -200,7 +218,7 @@ fn known_edits(task: Option<&TaskDefinition>, recorded: Vec<RuleEdit>) -> Vec<Ed
     edits
 }
 
-/// Looks for a series that has stopped, and for a timer that keeps being reset.
+/// Looks for a series that has stopped, and for resets of the timer of `.for()`.
 async fn why_not_firing(inquiry: &Inquiry<'_>, story: &mut Story<'_>) {
     use Cause::{NotJudged, Pending, WindowNotFull, WithinLimit};
     let Story { sample, path, .. } = *story;
@@ -229,6 +247,10 @@ async fn why_not_firing(inquiry: &Inquiry<'_>, story: &mut Story<'_>) {
         return;
     }
     let past = replay(inquiry, paths, &sample.tags, None, now.minus(span(paths))..now).await;
+    // The running task doesn't know of a reset from before it started.
+    if let Some(reset) = past.reset.as_ref().filter(|_| cause == WithinLimit && !story.was_reset) {
+        story.verdict = too_short(path, reset);
+    }
     match &past.course {
         Ok(course) => {
             for sentence in
@@ -244,7 +266,8 @@ async fn why_not_firing(inquiry: &Inquiry<'_>, story: &mut Story<'_>) {
     }
 }
 
-fn span(paths: &[AlertPath]) -> Duration {
+/// How far back the past of these alerts matters.
+pub(super) fn span(paths: &[AlertPath]) -> Duration {
     let delay = paths.iter().filter_map(|path| path.options.delay).max().unwrap_or_default();
     SPAN.max(Duration(delay.0.saturating_mul(DELAYS_PER_SPAN)))
 }
@@ -276,17 +299,23 @@ async fn replay<'a>(
         if points.is_empty() && rows.is_empty() {
             return Err("InfluxDB has no data from that time".to_owned());
         }
-        block_in_place(|| copy.watch(series, &points, &rows, times.end, &recorder))?;
-        Ok(())
+        let task = block_in_place(|| copy.watch(series, &points, &rows, times.end, &recorder))?;
+        // An earlier timer may have started before the data that was read.
+        let resets = task.timer_resets().filter(|(_, reset)| reset.at >= times.start);
+        let resets = resets.filter(|(_, reset)| tags_agree(&reset.tags, series));
+        Ok(resets.map(|(node, reset)| (node, reset.clone())).collect::<BTreeMap<_, _>>())
     };
     let too_slow = |_| Err(format!("the earlier data could not be read within {time_limit:?}"));
     let played = timeout(time_limit, played).await.unwrap_or_else(too_slow);
 
     match (played, recorder.path_of(alert)) {
-        (Ok(()), Some(path)) => {
-            Past { path: Some(path), course: Ok(recorder.into_course(path, times.start)) }
-        }
-        (Ok(()), None) => Past::unknown("the task no longer raises this alert for that data"),
-        (Err(why), path) => Past { path, course: Err(why) },
+        (Ok(mut resets), Some(path)) => Past {
+            path: Some(path),
+            course: Ok(recorder.into_course(path, times.start)),
+            reset: resets.remove(&path.alert.id),
+            is_withheld: false,
+        },
+        (Ok(_), None) => Past::unknown("the task no longer raises this alert for that data"),
+        (Err(why), path) => Past { path, ..Past::unknown(&why) },
     }
 }

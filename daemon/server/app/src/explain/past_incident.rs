@@ -15,7 +15,7 @@ use crate::App;
 /// The number of changes of level that are shown, up to the one after the rise.
 const MAX_SHOWN: usize = 8;
 
-/// `task` is `None` if it has been deleted.
+/// `task` is `None` if it has been deleted, or the caller may not see it.
 pub(super) async fn explain(
     app: &App,
     task: Option<&TaskDefinition>,
@@ -42,14 +42,16 @@ pub(super) async fn explain(
     let sent = earlier_time::deliveries(app, rise, Time(i64::MAX), &mut steps).await?;
     let end = incident.recovery().map(|recovery| describe_end(rise, recovery));
     let why = look_back::why_paged(app, task, incident, past).await?;
-    let mut verdict = sent.cause.because(why.reason);
-    verdict.add(&format!(
+    let outcome = format!(
         "The alert became {} at {}{}; {}.",
         rise.level,
         time(rise.raised),
         end.unwrap_or_default(),
         sent.clause
-    ));
+    );
+    let mut sentences = [why.reason, outcome].into_iter().filter(|text| !text.is_empty());
+    let mut verdict = sent.cause.because(sentences.next().unwrap_or_default());
+    sentences.for_each(|sentence| verdict.add(&sentence));
     verdict.details.extend(why.details.into_iter().chain(sent.caveat));
     let series = SeriesExplanation { tags: words::tags(series), steps, verdict: verdict.clone() };
     Ok(Explanation { series: vec![series], ..only(&rise.task, verdict) })

@@ -20,6 +20,7 @@ use tokio::time::timeout;
 
 use super::Inquiry;
 use super::sample::{MAX_SERIES, NEXT_POINT, Samples, shared_tags};
+use super::selection::SeriesSelection;
 use super::words::{self, TagValues};
 use crate::App;
 
@@ -34,13 +35,14 @@ const MAX_AHEAD: Duration = Duration::from_secs(366 * 24 * 3_600);
 /// Maximum number of points from which the values of one series are computed.
 const MAX_PAST_POINTS: usize = 20_000;
 
-/// Maximum number of series, or values of a tag, among which a similar one is looked for.
+/// Maximum number of series, or values of a tag, among which a matching or similar one is looked for.
 const MAX_COMPARED: usize = 10_000;
 
 const NO_INFLUXDB: &str = "this member has no [[influxdb]] section, so it can't read past data";
 
 pub(super) async fn latest(inquiry: &Inquiry<'_>) -> Samples {
-    let listener = Arc::new(Listener { selected: inquiry.selected.clone(), ..Listener::default() });
+    let listener =
+        Arc::new(Listener { selection: inquiry.selection.clone(), ..Listener::default() });
     let mut samples = Samples::default();
     let mut in_influxdb = Err("InfluxDB has not responded yet".to_owned());
     let ask_influxdb = async {
@@ -129,13 +131,13 @@ pub(super) async fn stored_tags(inquiry: &Inquiry<'_>) -> Tags {
     let known = timeout(inquiry.time_limit(), tag_values(inquiry)).await;
     let known = known.ok().and_then(Result::ok).unwrap_or_default();
     if known.is_empty() {
-        return inquiry.selected.clone();
+        return inquiry.selection.tags.clone();
     }
     let is_stored = |(name, value): &&(Str, Str)| {
         let values = known.get(&**name);
         values.is_some_and(|values| values.contains(&**value) || values.len() >= MAX_COMPARED)
     };
-    inquiry.selected.iter().filter(is_stored).cloned().collect()
+    inquiry.selection.tags.iter().filter(is_stored).cloned().collect()
 }
 
 enum Stored {
@@ -149,18 +151,21 @@ async fn stored(inquiry: &Inquiry<'_>) -> Result<Stored, String> {
     let failed = |error: String| format!("failed to query InfluxDB: {error}");
     let now = inquiry.at.unwrap_or_else(clock::now);
     let end = now.plus(if inquiry.at.is_some() { Duration(1) } else { MAX_AHEAD });
+    let limit = if inquiry.selection.has_patterns() { MAX_COMPARED } else { MAX_SERIES };
     for age in [RECENT, LONG_AGO] {
         let times = now.minus(age)..end;
-        let series = slice::from_ref(&inquiry.selected);
+        let series = slice::from_ref(&inquiry.selection.tags);
         let extent = Extent { times: &times, series, only_latest: true };
-        let points = read(inquiry, extent, MAX_SERIES).await.map_err(failed)?;
+        let mut points = read(inquiry, extent, limit).await.map_err(failed)?;
+        points.retain(|point| inquiry.selection.fits_patterns(&point.tags));
         if !points.is_empty() {
             return Ok(Stored::Points(points));
         }
     }
     let known = tag_values(inquiry).await.unwrap_or_default();
     if !known.is_empty()
-        && let Some(unknown) = words::unknown_tag(&source_name(inquiry), &inquiry.selected, &known)
+        && let Some(unknown) =
+            words::unknown_tag(&source_name(inquiry), &inquiry.selection.tags, &known)
     {
         return Ok(Stored::Nothing(unknown));
     }
@@ -224,7 +229,7 @@ async fn tag_values(inquiry: &Inquiry<'_>) -> Result<TagValues, influx::Error> {
         let scope = format!("ON {}{from}", ident(&dbrp.db));
         for tag in client.names(&format!("SHOW TAG KEYS {scope}")).await? {
             let values = known.entry(tag.clone()).or_default();
-            if inquiry.selected.get(&tag).is_some() {
+            if inquiry.selection.tags.get(&tag).is_some() {
                 let statement = format!(
                     "SHOW TAG VALUES {scope} WITH KEY = {} LIMIT {MAX_COMPARED}",
                     ident(&tag)
@@ -254,10 +259,9 @@ fn source_name(inquiry: &Inquiry<'_>) -> String {
 /// `measurement "cpu" with host=db1`
 fn series_name(inquiry: &Inquiry<'_>) -> String {
     let source = source_name(inquiry);
-    if inquiry.selected.is_empty() {
-        source
-    } else {
-        format!("{source} with {}", words::tags(&inquiry.selected))
+    match inquiry.selection.describe() {
+        Some(selection) => format!("{source} with {selection}"),
+        None => source,
     }
 }
 
@@ -286,7 +290,7 @@ fn not_arrived(inquiry: &Inquiry<'_>, heard: &Heard) -> String {
     let all_lacking: Option<Vec<_>> = measurements(inquiry).into_iter().map(lacking).collect();
     let wait = inquiry.wait;
     let source = format!("in {wait:?} of writes, {}", source_name(inquiry));
-    let unknown = words::unknown_tag(&source, &inquiry.selected, &heard.tag_values);
+    let unknown = words::unknown_tag(&source, &inquiry.selection.tags, &heard.tag_values);
     let series = series_name(inquiry);
     match (all_lacking.and_then(|mut all| all.pop()), unknown) {
         _ if received.is_empty() => {
@@ -302,7 +306,7 @@ fn not_arrived(inquiry: &Inquiry<'_>, heard: &Heard) -> String {
 /// Gets the points of the task's measurements, before any filter.
 #[derive(Default)]
 struct Listener {
-    selected: Tags,
+    selection: SeriesSelection,
     queue: Arc<TaskQueue>,
     heard: Mutex<Heard>,
     has_points: Notify,
@@ -330,7 +334,9 @@ impl Inbox for Listener {
         self.queue.release(bytes);
         let mut heard = self.heard.lock();
         for point in points.iter() {
-            if has_tags(&point.tags, &self.selected) && heard.points.len() < MAX_PAST_POINTS {
+            let is_selected = has_tags(&point.tags, &self.selection.tags)
+                && self.selection.fits_patterns(&point.tags);
+            if is_selected && heard.points.len() < MAX_PAST_POINTS {
                 heard.points.push(point.clone());
                 self.has_points.notify_one();
             } else if heard.compared < MAX_COMPARED {

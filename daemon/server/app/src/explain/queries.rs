@@ -112,14 +112,14 @@ pub(super) async fn earlier(
     lookback: Duration,
     end: Time,
 ) -> Result<Samples, String> {
-    let Inquiry { app, plan, settings, selected, .. } = inquiry;
+    let Inquiry { app, plan, settings, selection, .. } = inquiry;
     let mut recent = plan.past_queries(settings, end.minus(lookback), end)?;
     let mut rare = plan.past_queries(settings, end.minus(MAX_INTERVAL), end)?;
     let outline = plan.outline();
     let nodes = (0..outline.len()).filter(|node| outline[*node].kind == "query");
     let mut rows = Vec::new();
     let mut count = 0;
-    let shared = shared_tags(plan, selected);
+    let shared = shared_tags(plan, &selection.tags);
     for (number, node) in nodes.enumerate() {
         let mut runs = block_in_place(|| last_runs(&mut recent[number], MAX_RUNS));
         if runs.is_empty() {
@@ -161,10 +161,11 @@ pub(super) async fn earlier(
 
 fn is_selected(inquiry: &Inquiry<'_>, rows: &Rows) -> bool {
     let tags = rows.batch.group.tags();
+    let selection = &inquiry.selection;
     match inquiry.alert {
         // An alert may have more tags than its query is grouped by.
-        Some(_) => engine::tags_agree(tags, &inquiry.selected),
-        None => has_tags(tags, &inquiry.selected),
+        Some(_) => engine::tags_agree(tags, &selection.tags),
+        None => has_tags(tags, &selection.tags) && selection.fits_patterns(tags),
     }
 }
 
@@ -181,7 +182,7 @@ fn last_runs(queries: &mut PastQueries, limit: usize) -> VecDeque<Time> {
 }
 
 /// Says why none of the series in a result is selected.
-fn unselected(Inquiry { selected, .. }: &Inquiry<'_>, rows: &[Rows]) -> String {
+fn unselected(Inquiry { selection, .. }: &Inquiry<'_>, rows: &[Rows]) -> String {
     let mut known = TagValues::new();
     for rows in rows {
         words::add_tag_values(&mut known, rows.batch.group.tags());
@@ -190,8 +191,9 @@ fn unselected(Inquiry { selected, .. }: &Inquiry<'_>, rows: &[Rows]) -> String {
         return "the query has no groupBy, so its result has no tags: try again without tags"
             .to_owned();
     }
-    words::unknown_tag("the query result", selected, &known)
-        .unwrap_or_else(|| format!("the query result has no series with {}", words::tags(selected)))
+    words::unknown_tag("the query result", &selection.tags, &known).unwrap_or_else(|| {
+        format!("the query result has no series with {}", selection.describe().unwrap_or_default())
+    })
 }
 
 /// Looks for the measurement and the field of a query in InfluxDB.

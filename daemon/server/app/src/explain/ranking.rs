@@ -4,19 +4,19 @@ use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 use client::explain::Cause;
-use model::Str;
 
 use super::rule::Story;
-use super::words;
+use super::{Inquiry, words};
 
 const MAX_SHOWN: usize = 5;
 
-/// Returns the most noteworthy stories, and notes about the others. `alert` is the id that was
-/// asked for.
+/// Returns the most noteworthy stories, and notes about the others.
 pub(super) fn choose<'a>(
     mut stories: Vec<Story<'a>>,
-    alert: Option<&Str>,
+    inquiry: &Inquiry<'_>,
 ) -> (Vec<Story<'a>>, Vec<String>) {
+    stories.retain(|story| inquiry.selection.fits_alert(&inquiry.task.id, story));
+    let alert = inquiry.alert.as_ref();
     let is_asked_for =
         |story: &Story<'_>| story.active.is_some_and(|active| Some(&active.alert.id) == alert);
     if stories.iter().any(is_asked_for) {
@@ -50,7 +50,8 @@ pub(super) fn choose<'a>(
         alerts.insert((story.path.alert.id, story.group, id))
     });
 
-    stories.sort_by_key(|story| (Reverse(story.verdict.cause), &story.sample.tags));
+    stories
+        .sort_by_key(|story| (Reverse((story.verdict.cause, story.was_reset)), &story.sample.tags));
     if stories.len() > MAX_SHOWN {
         let all = stories.len();
         notes.push(format!(

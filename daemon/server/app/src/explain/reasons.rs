@@ -104,8 +104,7 @@ pub(super) struct Period<'a> {
 /// they expect least to be paged for that. The result is never empty.
 pub(super) fn why_paged<'a>(evidence: &Evidence<'a>) -> Vec<Reason<'a>> {
     let rise = evidence.incident.rise();
-    let mut reasons = Vec::from_iter(silence(evidence));
-    reasons.extend(acknowledgement(evidence));
+    let mut reasons = by_people(evidence);
 
     let earlier = evidence.edits.iter().filter(|edit| edit.at <= rise.raised);
     match period(evidence) {
@@ -127,6 +126,11 @@ pub(super) fn why_paged<'a>(evidence: &Evidence<'a>) -> Vec<Reason<'a>> {
     let mut recent = earlier.filter(|edit| rise.raised.since(edit.at) <= RECENT_EDIT);
     reasons.extend(recent.rfind(|edit| edit.may_alter_rule()).map(Reason::RecentlyEdited));
     reasons
+}
+
+/// The reasons that lie in silences and acknowledgements. They tell nothing about the rule.
+pub(super) fn by_people<'a>(evidence: &Evidence<'a>) -> Vec<Reason<'a>> {
+    silence(evidence).into_iter().chain(acknowledgement(evidence)).collect()
 }
 
 /// The resets of `.for()` up to `end`, if there are several.

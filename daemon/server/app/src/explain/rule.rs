@@ -1,21 +1,25 @@
 //! Follows one series through the nodes before an alert, with one step for each of them.
 
 mod branches;
+mod input;
 mod verdict;
 
 use std::collections::BTreeSet;
+use std::slice;
 
 use alert::{CurrentAlert, Level};
 use client::explain::{Cause, SeriesExplanation, Step, Verdict};
 use engine::{
     ActiveAlert, AlertPath, Condition, DroppedSeries, GroupState, NodeOutline, NodeTrace, PathNode,
-    Test, tags_agree,
+    StalledInput, Test, TimerReset, tags_agree,
 };
 use model::{Fields, Str, Tags, Time};
 use rules::inspect::overview::TaskInspection;
 use rules::inspect::series_state::{SeriesState, has_tags};
 use tick::ast::ExprKind;
 
+pub(super) use self::verdict::too_short;
+use super::look_back;
 use super::sample::{Data, Rows, Sample};
 use super::task_copy::Trace;
 use super::words::{self, age, count, time};
@@ -30,6 +34,8 @@ pub(super) struct Story<'a> {
     pub(super) active: Option<&'a ActiveAlert>,
     /// The id of its alert, if that is firing. For an earlier time, the history decides this.
     pub(super) firing: Option<Str>,
+    /// Its condition has recently been true for less than `.for()`.
+    pub(super) was_reset: bool,
     pub(super) steps: Vec<Step>,
     /// The answer so far. For a firing alert, `handlers` completes it.
     pub(super) verdict: Verdict,
@@ -55,6 +61,8 @@ struct Facts<'a> {
     filter: Option<String>,
     error: Option<String>,
     dropped: Option<&'a DroppedSeries>,
+    /// The first join that waits for an input.
+    stalled: Option<(&'a PathNode, &'a StalledInput)>,
     /// The last node before the alert that has state for the series.
     holder: Option<(&'a PathNode, &'a GroupState)>,
     group: Option<&'a Tags>,
@@ -63,6 +71,10 @@ struct Facts<'a> {
     active: Option<&'a ActiveAlert>,
     /// The last condition that was evaluated: its result, and a clause.
     condition: Option<(Option<bool>, String)>,
+    /// The clause of `condition` names the age of its values, because they aren't the latest.
+    has_older_values: bool,
+    /// The last reset of `.for()`, if it's recent and the alert is neither firing nor pending.
+    reset: Option<&'a TimerReset>,
 }
 
 struct Walk<'a, 'b> {
@@ -107,7 +119,7 @@ pub(super) fn tell<'a>(
     }
     walk.alert();
     let verdict = walk.verdict();
-    let Facts { group, filter, active, .. } = walk.facts;
+    let Facts { group, filter, active, reset, .. } = walk.facts;
     let group = group.unwrap_or(&sample.tags);
     let firing = active.map(|active| &active.alert).filter(|alert| alert.level > Level::Ok);
     Story {
@@ -117,6 +129,7 @@ pub(super) fn tell<'a>(
         passes_filters: filter.is_none(),
         active,
         firing: firing.map(|alert| alert.id.clone()),
+        was_reset: reset.is_some(),
         steps: walk.steps,
         verdict,
     }
@@ -173,7 +186,11 @@ impl<'a, 'b> Walk<'a, 'b> {
 
     fn node(&mut self, node: &'a PathNode) {
         let trace = self.trace_of(node);
-        if let Some((group, state)) = self.groups(node).max_by_key(|(group, _)| group.len()) {
+        if let Some(input) = self.stalled_input(node) {
+            self.facts.stalled.get_or_insert((node, input));
+            self.step(node.line, node.kind, format!("waits for {}", self.describe_input(input)));
+        } else if let Some((group, state)) = self.groups(node).max_by_key(|(group, _)| group.len())
+        {
             self.facts.holder = Some((node, state));
             if !matches!(state, GroupState::Query { .. }) {
                 self.facts.group = Some(group);
@@ -309,6 +326,10 @@ impl<'a, 'b> Walk<'a, 'b> {
             let line = line_of(condition, node);
             if let Some(test) = trace.and_then(|trace| trace.test_of(&condition.lambda)) {
                 let mut outcome = outcome(condition, test);
+                if self.is_behind_series(test) {
+                    outcome = format!("{outcome} (values from {})", age(test.point.time, self.now));
+                    self.facts.has_older_values = true;
+                }
                 let is_only_some = test.is_mixed && options.needs_all;
                 if is_only_some {
                     outcome.push_str(", but all() requires it to be true for every point");
@@ -330,6 +351,20 @@ impl<'a, 'b> Walk<'a, 'b> {
                 self.steps.push(Step::new("alert", &*active.alert.id, result));
             }
             self.timers(active);
+        } else {
+            self.last_reset();
+        }
+    }
+
+    fn last_reset(&mut self) {
+        let AlertPath { alert: node, options, .. } = self.path;
+        let earliest = self.now.minus(look_back::span(slice::from_ref(self.path)));
+        let resets = self.state.timer_resets.iter().filter(|(id, _)| *id == node.id);
+        let mut resets = resets.map(|(_, reset)| reset).filter(|reset| reset.at >= earliest);
+        self.facts.reset = resets.rfind(|reset| self.includes(&reset.tags));
+        if let Some((reset, delay)) = self.facts.reset.zip(options.delay) {
+            let result = format!("started at {}; reset at {}", time(reset.since), time(reset.at));
+            self.steps.push(Step::new("alert", format!("for {delay}"), result));
         }
     }
 
@@ -341,6 +376,8 @@ impl<'a, 'b> Walk<'a, 'b> {
         match self.facts.active {
             Some(active) if self.outage(active).is_some() => "not evaluated while InfluxDB is down",
             Some(active) if reaches(active) => "has been met",
+            _ if self.state.outage.is_some() => "not evaluated while InfluxDB is down",
+            _ if self.facts.stalled.is_some() => "not evaluated while the join waits",
             _ if self.facts.is_judged => "has not been met",
             _ => "not evaluated yet",
         }

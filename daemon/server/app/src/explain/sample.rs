@@ -4,10 +4,11 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use client::explain::Verdict;
-use engine::{AlertPath, Filter, GroupState, Plan, tags_agree};
+use engine::{AlertPath, Filter, GroupState, Plan, StalledInput, tags_agree};
 use model::{Batch, Point, Tags, Time};
 use rules::inspect::series_state::{SeriesState, has_tags, known_tags};
 
+use super::selection::SeriesSelection;
 use super::words;
 
 /// Maximum number of series that are examined.
@@ -117,10 +118,11 @@ impl Samples {
     }
 
     /// Adds the selected groups that have an alert but no data. Without any data, it adds all.
-    pub(super) fn add_groups(&mut self, state: &SeriesState, selected: &Tags) {
+    pub(super) fn add_groups(&mut self, state: &SeriesState, selection: &SeriesSelection) {
         if self.all.is_empty() && state.is_fed_directly {
             self.awaited = Some(NEXT_POINT);
         }
+        let is_selected = |tags| has_tags(tags, &selection.tags) && selection.fits_patterns(tags);
         let mut added = Vec::new();
         for (node, group, state) in state.groups() {
             let tags = known_tags(group, state);
@@ -131,9 +133,16 @@ impl Samples {
                 GroupState::Query { .. } => false,
                 _ => self.all.is_empty() && self.awaited.is_some(),
             };
-            if is_wanted && has_tags(tags, selected) {
+            if is_wanted && is_selected(tags) {
                 let is_idle = !matches!(state, GroupState::Active(_));
                 added.push((is_idle, Sample { tags: tags.clone(), data: Data::Unknown(node) }));
+            }
+        }
+        // A join that has never had a result has no group after it.
+        if self.all.is_empty() && added.is_empty() {
+            for (node, StalledInput { group, .. }) in &state.stalled_inputs {
+                let sample = || Sample { tags: group.clone(), data: Data::Unknown(*node) };
+                added.extend(is_selected(group).then(|| (true, sample())));
             }
         }
         added.sort_by_key(|(is_idle, _)| *is_idle);

@@ -1,40 +1,60 @@
-//! Finds out what a question is about: a task, a current alert, or an incident in the history.
+//! Finds out what a question is about: a task, a current alert, an incident in the history, or an
+//! alert that has never fired.
 
-use alert::{ALERT_NAME, CurrentAlert};
+use alert::{CurrentAlert, Level};
 use dataplane::definition::TaskStatus;
-use model::{Str, Tags, Time, nearest};
-use notify::Selector;
+use engine::Hold;
+use model::{Str, Time, nearest};
+use notify::{Field, Matchers, Selector};
 
 use super::incident::{self, IncidentAt};
-use super::{ExplainError, ExplainResult, Question};
+use super::selection::SeriesSelection;
+use super::{Access, ExplainError, ExplainResult, Question, never_fired};
 use crate::App;
-use crate::status::alerts::{AlertSnapshot, Selection};
+use crate::status::alerts::{AlertSnapshot, ListedAlert, Selection};
 
+/// Without [`Access::Rules`], it has an `incident` or a `current` alert.
+#[derive(Default)]
 pub(super) struct Subject {
     pub(super) task: String,
     /// The id, if the question names an alert.
     pub(super) alert: Option<Str>,
-    /// The tags of the series.
-    pub(super) selected: Tags,
+    pub(super) selection: SeriesSelection,
     /// Set if the answer comes from the history, and not from the running task or a replay.
     pub(super) incident: Option<IncidentAt>,
+    pub(super) current: Option<Current>,
+}
+
+/// An alert that is firing, pending or inhibited, as the list of alerts shows it.
+pub(super) struct Current {
+    pub(super) alert: CurrentAlert,
+    pub(super) hold: Option<Hold>,
+    pub(super) silenced_until: Option<Time>,
+    pub(super) acknowledged_by: Option<Str>,
 }
 
 pub(super) async fn find(app: &App, question: &Question) -> ExplainResult<Subject> {
-    let Question { task, alert, selected, at, .. } = question;
+    let Question { task, alert, matchers, .. } = question;
     if !alert.is_empty() {
-        let found = find_alert(app, task, alert, *at).await?;
+        let found = find_alert(app, question, task, alert).await?;
         return found.ok_or_else(|| ExplainError::UnknownAlert(alert.clone()));
     }
-    if app.tasks.task(task).is_some() {
-        let selected = selected.clone();
-        return Ok(Subject { task: task.clone(), alert: None, selected, incident: None });
+    if app.tasks.task(task).is_some() || (task.is_empty() && !matchers.is_empty()) {
+        return find_by_matchers(app, question, task, matchers).await;
     }
 
-    // The command has one argument for both kinds of id.
-    let may_be_alert = selected.is_empty() && !task.is_empty();
-    let found = if may_be_alert { find_alert(app, "", task, *at).await? } else { None };
-    found.ok_or_else(|| unknown_task(app, task))
+    // The command has one argument for both kinds of id and for matchers. An id may look like a
+    // matcher, so it comes first.
+    let may_be_alert = matchers.is_empty() && !task.is_empty();
+    if may_be_alert && let Some(subject) = find_alert(app, question, "", task).await? {
+        return Ok(subject);
+    }
+    if !Matchers::are_in(task) {
+        return Err(unknown_task(app, task));
+    }
+    let mut all = Matchers::parse([&**task])?;
+    all.extend(matchers.iter().cloned());
+    find_by_matchers(app, question, "", &all).await
 }
 
 pub(super) fn unknown_task(app: &App, id: &str) -> ExplainError {
@@ -46,12 +66,66 @@ pub(super) fn unknown_task(app: &App, id: &str) -> ExplainError {
     ExplainError::UnknownTask { id: id.to_owned(), advice }
 }
 
+/// Without a task, the matchers have to name one, or else select a single current alert.
+async fn find_by_matchers(
+    app: &App,
+    question: &Question,
+    task: &str,
+    matchers: &Matchers,
+) -> ExplainResult<Subject> {
+    let task = if task.is_empty() { named_task(app, matchers) } else { task.to_owned() };
+    let about_id = matchers.iter().find(|matcher| *matcher.field() == Field::Alert);
+    if let Some(id) = about_id.and_then(|matcher| matcher.only_value()) {
+        let found = find_alert(app, question, &task, id).await?;
+        return found.ok_or_else(|| ExplainError::UnknownAlert(id.to_owned()));
+    }
+    match question.access {
+        Access::Rules if !task.is_empty() => {
+            let selection = SeriesSelection::from_matchers(matchers);
+            return Ok(Subject { task, selection, ..Subject::default() });
+        }
+        Access::Alerts if matchers.is_empty() => return Err(ExplainError::NeedsRules),
+        Access::Rules | Access::Alerts => {}
+    }
+
+    let selector = Selector { task, matchers: matchers.clone(), ..Selector::default() };
+    match &current_alerts(app, &selector, |_| true).await?[..] {
+        [] if question.access == Access::Alerts && !selector.task.is_empty() => {
+            Err(ExplainError::NeedsRules)
+        }
+        [] => Err(ExplainError::Ambiguous(format!(
+            "no current alert matches {selector}: specify a task or an alert ID"
+        ))),
+        [Current { alert, .. }] => {
+            let found = find_alert(app, question, &alert.origin.task, &alert.id).await?;
+            found.ok_or_else(|| ExplainError::UnknownAlert(alert.id.to_string()))
+        }
+        all @ [first, second, ..] => Err(ExplainError::Ambiguous(format!(
+            "{} alerts match {selector}, such as {} and {}: specify one of them",
+            all.len(),
+            first.alert.id,
+            second.alert.id
+        ))),
+    }
+}
+
+/// The only task that the matchers allow. Empty if there is no such task.
+fn named_task(app: &App, matchers: &Matchers) -> String {
+    let about_task = || matchers.iter().filter(|matcher| matcher.is_about_task());
+    let mut ids = app.tasks.ids();
+    ids.retain(|id| about_task().all(|matcher| matcher.accepts(id)));
+    match &ids[..] {
+        [only] if about_task().next().is_some() => only.clone(),
+        _ => String::new(),
+    }
+}
+
 /// An empty `task` stands for any task.
 async fn find_alert(
     app: &App,
+    &Question { at, access, .. }: &Question,
     task: &str,
     id: &str,
-    at: Option<Time>,
 ) -> ExplainResult<Option<Subject>> {
     if at.is_none()
         && let Some(subject) = find_current(app, task, id).await?
@@ -60,45 +134,79 @@ async fn find_alert(
     }
 
     let incidents = incident::read(app, task, id, at).await?;
-    let Some(last) = incidents.last() else {
-        // An alert that is only pending has no history, but its series can be replayed.
-        return if at.is_some() { find_current(app, task, id).await } else { Ok(None) };
-    };
     let incident = IncidentAt::find(&incidents, at);
-    let record = incident.as_ref().map_or(last.last(), IncidentAt::rise);
-    let task = record.task.to_string();
-    let selected = series_tags(record.tags.iter());
-    Ok(Some(Subject { task, alert: Some(id.into()), selected, incident }))
-}
-
-/// Looks among the alerts that an enabled task has as firing, pending or inhibited.
-async fn find_current(app: &App, task: &str, id: &str) -> ExplainResult<Option<Subject>> {
-    let is_wanted = |alert: &CurrentAlert| {
-        let own = &*alert.origin.task;
-        *alert.id == *id
-            && (task.is_empty() || own == task)
-            && app.tasks.task(own).is_some_and(|(task, _)| task.status == TaskStatus::Enabled)
-    };
-    let subject = |alert: &CurrentAlert| Subject {
-        task: alert.origin.task.to_string(),
-        alert: Some(alert.id.clone()),
-        selected: series_tags(alert.origin.alert_tags().iter()),
-        incident: None,
-    };
-    let mut alerts = AlertSnapshot::take(app).await?;
-    if let Some(listed) = alerts.matching(is_wanted).first() {
-        return Ok(Some(subject(listed.alert)));
+    if access == Access::Alerts && incident.is_none() {
+        // Only the rule can tell why an alert wasn't firing.
+        return if task.is_empty() && at.is_none() {
+            Ok(None)
+        } else {
+            Err(ExplainError::NeedsRules)
+        };
+    }
+    if let Some(last) = incidents.last() {
+        let record = incident.as_ref().map_or(last.last(), IncidentAt::rise);
+        let task = record.task.to_string();
+        let selection = SeriesSelection::from_alert(record.tags.iter());
+        return Ok(Some(Subject {
+            task,
+            alert: Some(id.into()),
+            selection,
+            incident,
+            current: None,
+        }));
     }
 
-    let selector = Selector { task: task.to_owned(), alert: id.to_owned(), ..Selector::default() };
-    alerts.ask_tasks(app, &selector).await;
-    let listed = alerts.listed(&Selection::default());
-    let held = listed.iter().find(|listed| listed.hold.is_some() && is_wanted(listed.alert));
-    Ok(held.map(|listed| subject(listed.alert)))
+    // An alert that is only pending has no history, but its series can be replayed.
+    if at.is_some()
+        && let Some(subject) = find_current(app, task, id).await?
+    {
+        return Ok(Some(subject));
+    }
+    never_fired::find(app, task, id).await
 }
 
-/// The tags of an alert that its data can have.
-fn series_tags<'a>(tags: impl Iterator<Item = (&'a Str, &'a Str)>) -> Tags {
-    let data_tags = tags.filter(|(name, value)| &***name != ALERT_NAME && !value.is_empty());
-    data_tags.map(|(name, value)| (name.clone(), value.clone())).collect()
+async fn find_current(app: &App, task: &str, id: &str) -> ExplainResult<Option<Subject>> {
+    // The selector takes `*` and `?` in the id for wildcards.
+    let selector = Selector { task: task.to_owned(), alert: id.to_owned(), ..Selector::default() };
+    let found = current_alerts(app, &selector, |alert| *alert.id == *id).await?;
+    Ok(found.into_iter().next().map(|current| Subject {
+        task: current.alert.origin.task.to_string(),
+        alert: Some(current.alert.id.clone()),
+        selection: SeriesSelection::from_alert(current.alert.origin.alert_tags().iter()),
+        incident: None,
+        current: Some(current),
+    }))
+}
+
+/// The selected alerts of enabled tasks that are firing. Only if there are none, the tasks are asked
+/// for those that are pending or inhibited.
+async fn current_alerts(
+    app: &App,
+    selector: &Selector,
+    is_wanted: impl Fn(&CurrentAlert) -> bool,
+) -> ExplainResult<Vec<Current>> {
+    let is_enabled =
+        |id: &str| app.tasks.task(id).is_some_and(|(task, _)| task.status == TaskStatus::Enabled);
+    let selection = Selection::resolve(app, selector).await?;
+    let list = |alerts: &AlertSnapshot| -> Vec<Current> {
+        let listed =
+            alerts.listed(&selection).into_iter().filter(|ListedAlert { alert, .. }| {
+                alert.level > Level::Ok && is_wanted(alert) && is_enabled(&alert.origin.task)
+            });
+        let own = |listed: ListedAlert<'_>| Current {
+            alert: listed.alert.clone(),
+            hold: listed.hold,
+            silenced_until: listed.silenced_until,
+            acknowledged_by: listed.acknowledged_by.cloned(),
+        };
+        listed.map(own).collect()
+    };
+
+    let mut alerts = AlertSnapshot::take(app).await?;
+    let firing = list(&alerts);
+    if !firing.is_empty() {
+        return Ok(firing);
+    }
+    alerts.ask_tasks(app, selector).await;
+    Ok(list(&alerts))
 }

@@ -17,6 +17,9 @@ const MAX_VALUE: usize = 200;
 
 pub(super) const TOO_SLOW: &str = "the replay timed out; specify more tags, or use -wait 90s";
 
+pub(super) const CATCHING_UP: &str =
+    "The task is catching up on earlier points, and will evaluate new ones afterwards.";
+
 const NO_DATA: &str = "No data: ";
 
 /// The values of each tag among some series.
@@ -29,10 +32,6 @@ pub(super) fn sentence(text: &str) -> String {
 
 pub(super) fn no_data(why: &str) -> Verdict {
     Cause::NoData.because(sentence(&format!("{NO_DATA}{why}")))
-}
-
-pub(super) fn no_alert_node() -> Verdict {
-    no_data("these series don't reach any of the task's alert nodes")
 }
 
 /// The reason why there is no data, as a note beside what the running task knows.
@@ -128,9 +127,6 @@ pub(super) fn unknown_tag(source: &str, selected: &Tags, known: &TagValues) -> O
     selected.iter().find_map(|(name, value)| match known.get(&**name) {
         None => Some(format!("{source} has no tag {name:?}: {}", suggest(name, known.keys()))),
         Some(values) if values.contains(&**value) => None,
-        Some(_) if value.contains('*') => Some(format!(
-            "{source} has no series with {name}={value}: specify an exact value, not a pattern"
-        )),
         Some(values) => {
             Some(format!("{source} has no series with {name}={value}: {}", suggest(value, values)))
         }

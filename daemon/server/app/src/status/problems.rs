@@ -25,6 +25,7 @@ use std::fmt;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use alert::HandlerName;
 use clocks::{Comparison, Zone};
 pub use idle::Idle;
 pub use kinds::{CONFIRM, RECEIVER, SECTION, TASK_FAILS, UNCONFIRMED};
@@ -156,6 +157,10 @@ pub async fn watch(app: Arc<App>, problems: Arc<Problems>) -> impl Future<Output
     }
 }
 
+fn handler_subject(HandlerName { topic, handler }: &HandlerName) -> String {
+    format!("handler {handler} of topic {topic}")
+}
+
 impl Problems {
     fn lock(&self) -> MutexGuard<'_, ProblemList> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
@@ -164,6 +169,13 @@ impl Problems {
     /// The problems of all members, with equal ones merged.
     pub fn all(&self) -> Vec<ClusterProblem> {
         self.lock().all()
+    }
+
+    /// The text of the problem of a handler whose deliveries keep failing on any member.
+    pub(crate) fn of_receiver(&self, handler: &HandlerName) -> Option<String> {
+        let subject = handler_subject(handler);
+        let mut all = self.all().into_iter().map(|found| found.problem);
+        Some(all.find(|problem| problem.kind == RECEIVER && problem.subject == subject)?.text)
     }
 
     /// The reason why the cluster watches nothing, if that is so.

@@ -2,58 +2,53 @@
 
 use std::time::Duration;
 
-use app::explain::{ExplainError, Question, explain};
-use model::{Tags, Time};
+use app::App;
+use app::explain::{Access, ExplainError, Question, explain};
+use axum::Extension;
+use client::explain::Explanation;
+use model::Time;
+use notify::Selector;
+use platform::access::auth::permissions::{Caller, Needs};
 use platform::system::clock;
 
-use super::AppState;
 use super::history::parse_time;
 use super::request::Params;
 use super::response::{ApiError, ApiResult, ok};
+use super::{AppState, login};
 
 const MAX_WAIT: Duration = Duration::from_secs(90);
 
-/// `GET /explain?task=cpu-high&tag=host=db1&wait=20s`, or with `alert=ID` or `at=3h`
-pub(super) async fn get(app: AppState, params: Params) -> ApiResult {
-    let tags = params.pairs().filter(|(name, _)| *name == "tag").map(|(_, tag)| tag);
-    Ok(ok(&explain(&app, parse_question(&params, tags, params.get("at"))?).await?))
+/// `GET /explain?task=cpu-high&match=host=db*&wait=20s`, or with `alert=ID` or `at=3h`
+pub(super) async fn get(app: AppState, caller: Extension<Caller>, params: Params) -> ApiResult {
+    let matchers = params.pairs().filter(|(name, _)| ["tag", "match"].contains(name));
+    Ok(ok(&ask(&app, &caller, &params, matchers.collect(), params.get("at")).await?))
 }
 
-/// Reads `task`, `alert` and `wait`. The page has its own syntax for tags and times.
-pub(crate) fn parse_question<'a>(
+/// Explains as much as the caller may see. It reads `task`, `alert` and `wait`, because the page has
+/// its own fields for the rest. `matchers` are parameters of a [`Selector`].
+pub(crate) async fn ask(
+    app: &App,
+    caller: &Caller,
     params: &Params,
-    tags: impl Iterator<Item = &'a str>,
+    matchers: Vec<(&str, &str)>,
     at: &str,
-) -> ApiResult<Question> {
+) -> ApiResult<Explanation> {
+    let permission = login::require(app, caller, Needs::Api);
     let question = Question {
         task: params.get("task").to_owned(),
         alert: params.get("alert").to_owned(),
-        selected: parse_tags(tags)?,
+        matchers: Selector::parse(matchers).map_err(ApiError::bad)?.matchers,
         wait: parse_wait(params.get("wait"))?,
         at: parse_at(at)?,
+        access: if permission.is_ok() { Access::Rules } else { Access::Alerts },
     };
-    if !question.alert.is_empty() && !question.selected.is_empty() {
-        return Err(ApiError::bad("specify either an alert ID or series tags, not both"));
+    if !question.alert.is_empty() && !question.matchers.is_empty() {
+        return Err(ApiError::bad("specify either an alert ID or matchers, not both"));
     }
-    Ok(question)
-}
-
-fn parse_tags<'a>(terms: impl Iterator<Item = &'a str>) -> ApiResult<Tags> {
-    let mut tags = Tags::empty();
-    for term in terms {
-        let pair = term
-            .split_once('=')
-            .filter(|(name, value)| !name.is_empty() && !name.ends_with('!') && !value.is_empty());
-        let invalid = || ApiError::bad(format!("invalid tag {term:?}: expected NAME=VALUE"));
-        let (name, value) = pair.ok_or_else(invalid)?;
-        if tags.get(name).is_some() {
-            return Err(ApiError::bad(format!(
-                "tag {name:?} is specified twice: a series has one value per tag"
-            )));
-        }
-        tags = tags.with(name.into(), value.into());
-    }
-    Ok(tags)
+    explain(app, question).await.map_err(|error| match (error, permission) {
+        (ExplainError::NeedsRules, Err(denied)) => denied,
+        (error, _) => error.into(),
+    })
 }
 
 fn parse_wait(text: &str) -> ApiResult<Duration> {
@@ -84,7 +79,10 @@ impl From<ExplainError> for ApiError {
             ExplainError::UnknownTask { .. } | ExplainError::UnknownAlert(_) => {
                 Self::missing(error)
             }
-            ExplainError::Replay(_) => Self::bad(error),
+            ExplainError::Ambiguous(_)
+            | ExplainError::Matcher(_)
+            | ExplainError::NeedsRules
+            | ExplainError::Replay(_) => Self::bad(error),
             ExplainError::Task(error) => error.into(),
             ExplainError::Gone(gone) => gone.into(),
         }

@@ -2,7 +2,7 @@
 
 use alert::Level;
 use client::explain::{Cause, Verdict};
-use engine::{ActiveAlert, Defect, DropReason, GroupState, SeriesKey};
+use engine::{ActiveAlert, AlertPath, Defect, DropReason, GroupState, SeriesKey, TimerReset};
 use model::Duration;
 
 use super::Walk;
@@ -18,22 +18,45 @@ pub(super) fn not_firing(cause: Cause, why: &str) -> Verdict {
     cause.because(sentence(&format!("Not firing{}: {why}", if yet { " yet" } else { "" })))
 }
 
+/// The verdict on an alert whose condition was true, but not for as long as `.for()` requires.
+pub(in crate::explain) fn too_short(path: &AlertPath, reset: &TimerReset) -> Verdict {
+    let condition = path.options.conditions.iter().find(|(level, _)| *level == reset.level);
+    let why = format!(
+        "{} became true at {}, but was false again at {}, so it didn't last for the {} that .for() \
+         requires",
+        condition.map_or_else(|| "the condition".to_owned(), |(_, own)| words::condition(own)),
+        time(reset.since),
+        time(reset.at),
+        path.options.delay.unwrap_or_default()
+    );
+    not_firing(Cause::WithinLimit, &why)
+}
+
 impl Walk<'_, '_> {
+    /// For an alert that isn't firing, the condition comes last: it's only to blame if the task has
+    /// evaluated it on complete data.
     pub(super) fn verdict(&self) -> Verdict {
         let facts = &self.facts;
         if let Some(active) = facts.active.filter(|active| active.alert.level > Level::Ok) {
-            return self.outage(active).unwrap_or_else(|| firing(active, &self.since(active)));
+            return self.outage(active).unwrap_or_else(|| {
+                let mut verdict = firing(active, &self.since(active));
+                verdict.details.extend(self.outdated_level());
+                verdict
+            });
         }
         let filtered = facts.filter.as_ref().map(|why| not_firing(Cause::Filtered, why));
         filtered
             .or_else(|| self.without_condition())
+            .or_else(|| self.influxdb_outage())
             .or_else(|| self.dropped())
             .or_else(|| self.missed())
+            .or_else(|| self.stalled_join())
             .or_else(|| self.pending())
             .or_else(|| facts.error.as_ref().map(|why| not_firing(Cause::Error, why)))
             .or_else(|| self.deadman())
             .or_else(|| self.window())
             .or_else(|| self.unjudged())
+            .or_else(|| self.catching_up())
             .unwrap_or_else(|| self.judged())
     }
 
@@ -174,10 +197,18 @@ impl Walk<'_, '_> {
         })
     }
 
+    fn catching_up(&self) -> Option<Verdict> {
+        let answer = || format!("Not firing yet. {}", words::CATCHING_UP);
+        self.state.is_catching_up.then(|| Cause::NotJudged.because(answer()))
+    }
+
     fn judged(&self) -> Verdict {
-        let last = self.sample.time().map(|time| format!(" (last point: {})", age(time, self.now)));
-        let last = last.unwrap_or_default();
+        let last = self.sample.time().filter(|_| !self.facts.has_older_values);
+        let last = last.map_or_default(|time| format!(" (last point: {})", age(time, self.now)));
         match &self.facts.condition {
+            None | Some((Some(false), _)) if let Some(reset) = self.facts.reset => {
+                too_short(self.path, reset)
+            }
             None => not_firing(
                 Cause::WithinLimit,
                 &format!("the last value that the task evaluated didn't meet the condition{last}"),

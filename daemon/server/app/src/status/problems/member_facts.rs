@@ -64,7 +64,7 @@ impl MemberFacts {
         let mut failing_handlers = BTreeMap::new();
         let mut delivered = BTreeMap::new();
         for (name, counters) in member.deliveries() {
-            let subject = || format!("handler {} of topic {}", name.handler, name.topic);
+            let subject = || super::handler_subject(name);
             let age = elapsed.saturating_sub(counters.last_attempt);
             let at = now.minus(model::Duration(age.as_nanos() as i64));
             if let Some(error) = counters.last_error {

@@ -1,0 +1,256 @@
+//! `explain` names the real cause first, and shows a reader no more than alerts. The cases that need a
+//! real InfluxDB are in `e2e`.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU16, Ordering};
+use std::time::SystemTime;
+
+use axum::Router;
+use axum::http::{StatusCode, Uri};
+use serde_json::{Value as Json, json};
+
+use crate::daemon::{Daemon, task};
+use crate::http_client::request;
+use crate::wait::until;
+
+/// An alert above 90, whose ID is `TASK/HOST` and whose topic is `t`.
+const ALERT: &str =
+    r#"|alert().id('{{ .TaskName }}/{{ .Tags.host }}').crit(lambda: "v" > 90).topic('t')"#;
+
+/// A server that answers everything with one status, which a test can change.
+pub(crate) struct Switchable {
+    pub(crate) url: String,
+    status: Arc<AtomicU16>,
+}
+
+impl Switchable {
+    /// With the status 200, it's an InfluxDB whose queries return `v` for host `a`, from long ago.
+    pub(crate) async fn start(v: u8) -> Self {
+        let status = Arc::new(AtomicU16::new(200));
+        let shared = status.clone();
+        let respond = move |uri: Uri, body: String| async move {
+            let status = StatusCode::from_u16(shared.load(Ordering::Relaxed)).expect("a status");
+            let series = json!({"name": "m", "tags": {"host": "a"}, "columns": ["time", "v"], "values": [[1, v]]});
+            let series = Vec::from_iter((!body.contains("q=SHOW")).then_some(series));
+            match status {
+                _ if uri.path() == "/ping" && status != 503 => {
+                    (StatusCode::NO_CONTENT, String::new())
+                }
+                StatusCode::OK => (status, json!({"results": [{"series": series}]}).to_string()),
+                _ => (status, json!({"error": "switched off"}).to_string()),
+            }
+        };
+        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.expect("a free port");
+        let url = format!("http://{}", listener.local_addr().expect("bound"));
+        tokio::spawn(async { axum::serve(listener, Router::new().fallback(respond)).await });
+        Self { url, status }
+    }
+
+    pub(crate) fn answer(&self, status: u16) {
+        self.status.store(status, Ordering::Relaxed);
+    }
+
+    /// A member that queries this InfluxDB.
+    pub(crate) async fn member(&self) -> Daemon {
+        Daemon::with(&[
+            ("[[influxdb]]", "enabled", "true"),
+            ("[[influxdb]]", "disable-subscriptions", "true"),
+            ("[[influxdb]]", "compression", "'none'"),
+            ("[[influxdb]]", "urls", &format!("['{}']", self.url)),
+            ("[task]", "lateness", "'0s'"),
+        ])
+        .await
+    }
+}
+
+/// Defines a batch task. `query_options` follow its query.
+pub(crate) async fn define_batch(member: &Daemon, id: &str, query_options: &str) {
+    let query = "query('SELECT last(v) AS v FROM telegraf.autogen.m').period(1h).every(200ms)";
+    let script = format!("batch|{query}.groupBy('host'){query_options}{ALERT}.stateChangesOnly()");
+    let mut task = task(id, &script);
+    task["type"] = "batch".into();
+    member.send("POST", "/tasks", &task).await;
+}
+
+async fn define(member: &Daemon, id: &str, options: &str) {
+    member.define(id, &format!("stream|from('{id}').groupBy('host'){ALERT}{options}")).await;
+}
+
+/// Writes lines without a time, each with its age in seconds.
+async fn write_aged(member: &Daemon, lines: &[(&str, u64)]) {
+    let now = SystemTime::UNIX_EPOCH.elapsed().expect("after 1970").as_secs();
+    let line = |(line, age): &(&str, u64)| format!("{line} {}000000000\n", now - age);
+    member.write(&lines.iter().map(line).collect::<String>()).await;
+}
+
+/// Waits until the explanation has this cause, and its answer has this text.
+async fn explains(member: &Daemon, query: &str, cause: &str, text: &str) -> Json {
+    until(&format!("{query} is {cause}: {text}"), async || {
+        let said = member.ask("GET", &format!("/explain?{query}"), "").await.json();
+        let has_text = said["answer"].as_str().is_some_and(|answer| answer.contains(text));
+        if has_text && said["cause"] == cause { Ok(said) } else { Err(said.to_string()) }
+    })
+    .await
+}
+
+fn series(explanation: &Json) -> Vec<&str> {
+    let all = explanation["series"].as_array().expect("a list").iter();
+    all.filter_map(|series| series["tags"].as_str()).collect()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_condition_that_was_true_for_less_than_for_is_named() {
+    let member = Daemon::start().await;
+    define(&member, "m", ".for(5m)").await;
+    let lines = [("m,host=a v=1", 20), ("m,host=b v=99", 20), ("m,host=b v=1", 10)];
+    write_aged(&member, &lines).await;
+
+    let said = explains(&member, "task=m", "within-limit", "the 5m that .for() requires").await;
+    assert_eq!(series(&said), ["host=b", "host=a"]);
+    explains(&member, "task=m&tag=host=a", "within-limit", "didn't meet the condition").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_join_names_the_input_that_has_stopped() {
+    let member = Daemon::with(&[("[task]", "lateness", "'0s'")]).await;
+    let script = r#"var mem = stream|from('mem').groupBy('host')
+        stream|from('cpu').groupBy('host')|join(mem).as('cpu', 'mem')
+            |alert().crit(lambda: "cpu.v" > 90 AND "mem.v" > 90).topic('t')"#;
+    member.define("both", script).await;
+    write_aged(&member, &[("cpu,host=a v=1", 120), ("mem,host=a v=1", 120)]).await;
+    explains(&member, "task=both", "within-limit", "didn't meet").await;
+
+    let lines = ["cpu,host=a v=99", "cpu,host=b v=99"];
+    write_aged(&member, &[(lines[0], 60), (lines[1], 60), (lines[0], 0), (lines[1], 0)]).await;
+    for (host, since) in [("a", "since 20"), ("b", "for this series")] {
+        let text = format!("waiting for its input 'mem', which has had no data {since}");
+        explains(&member, &format!("task=both&tag=host={host}"), "no-data", &text).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_outage_of_influxdb_comes_before_the_query_and_the_condition() {
+    let influxdb = Switchable::start(1).await;
+    let member = influxdb.member().await;
+    define_batch(&member, "b", "").await;
+    explains(&member, "task=b", "within-limit", "false for v=1").await;
+
+    influxdb.answer(503);
+    explains(&member, "task=b", "error", "InfluxDB has been unavailable to the task since").await;
+    influxdb.answer(200);
+    explains(&member, "task=b", "within-limit", "false for v=1").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn series_are_selected_by_matchers_or_by_an_id_that_never_fired() {
+    let member = Daemon::start().await;
+    define(&member, "cpu", "").await;
+    for id in ["one", "two"] {
+        member.define(id, "stream|from('cpu').groupBy('host')|alert().crit(lambda: FALSE)").await;
+    }
+    member.write("cpu,host=db1 v=1\ncpu,host=db2 v=1\ncpu,host=web1 v=99").await;
+    explains(&member, "task=cpu/web1", "no-handler", "Firing").await;
+
+    for (query, expected) in [
+        ("task=cpu&match=host=db*", &["host=db1", "host=db2"][..]),
+        ("task=cpu&match=host=~db.+host!=db1", &["host=db2"]),
+        ("task=cpu&tag=host!~db.", &["host=web1"]),
+        ("task=cpu&match=level=CRITICAL", &["host=web1"]),
+        ("task=cpu&match=host=x*", &[]),
+        ("match=task=cpu+host=db1", &["host=db1"]),
+        ("task=host=web*", &["host=web1"]),
+        ("task=cpu/db2", &["host=db2"]),
+        ("task=cpu&alert=cpu/db2", &["host=db2"]),
+        ("task=two&alert=cpu:host=db1", &["host=db1"]),
+    ] {
+        assert_eq!(series(&member.get(&format!("/explain?{query}")).await), expected, "{query}");
+    }
+    for (query, status, text) in [
+        ("task=cpu:host=db1", 400, "specify one of one, two"),
+        ("task=cpu&match=host=~(", 400, "invalid matcher"),
+        ("match=host=db1", 400, "no current alert matches"),
+        ("task=cpo", 404, r#"did you mean "cpu"?"#),
+    ] {
+        let answer = member.ask("GET", &format!("/explain?{query}"), "").await;
+        assert!(answer.status == status && answer.error().contains(text), "{query}: {answer:?}");
+    }
+    let page = member.page("/ui/explain?task=cpu&tags=host%3Ddb*+host!%3Ddb1").await;
+    assert!(page.contains("<h3>host=db2") && !page.contains("<h3>host=db1"), "{page}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_reader_learns_what_happened_to_an_alert_and_nothing_about_its_rule() {
+    let member = Daemon::start().await;
+    member.define_log_handler("t", "file", &member.path("alerts")).await;
+    let script = |limit: u32, options: &str| {
+        let alert = ALERT.replace("90", r#"limit AND "host" != 'SECRET'"#);
+        format!("var limit = {limit}\nstream|from().groupBy('host'){alert}{options}")
+    };
+    member.define("cpu", &script(77_771, "")).await;
+    member.define("slow", &script(77_771, ".for(1h)")).await;
+    member.send("PATCH", "/tasks/cpu", &json!({"script": script(77_772, "")})).await;
+    member.write("m,host=hot v=99999\nm,host=over v=99999\nm,host=OTHER v=1").await;
+    explains(&member, "task=cpu/over", "sent", "Firing").await;
+    member.write("m,host=over v=1").await;
+    explains(&member, "task=cpu/over", "sent", "recovered").await;
+    explains(&member, "task=cpu/hot", "sent", "Firing").await;
+    explains(&member, "task=slow/hot", "pending", "becomes CRITICAL").await;
+
+    for (query, status, text) in [
+        ("task=cpu/hot", 200, "a notification was sent"),
+        ("task=cpu&alert=cpu/hot", 200, "It's still firing"),
+        ("task=cpu&alert=cpu/hot&at=1ms", 200, "sent at"),
+        ("task=cpu/over", 200, "and recovered"),
+        ("task=slow/hot", 200, "the alert becomes CRITICAL at"),
+        ("task=cpu&MATCH=host=h*", 200, "cpu/hot"),
+        ("task=cpu", 401, "permission"),
+        ("task=cpu&MATCH=host=O*", 401, "permission"),
+        ("task=cpu&alert=cpu/OTHER", 401, "permission"),
+        ("task=cpu&alert=cpu/hot&at=1h", 401, "permission"),
+    ] {
+        let api = format!("/kapacitor/v1/explain?{}", query.replace("MATCH", "match"));
+        let page = format!("/ui/explain?{}", query.replace("MATCH", "tags"));
+        for path in [api, page] {
+            let answer = request(member.http(), "GET", &path, &[], b"").await;
+            let said = answer.text();
+            assert!(answer.status == status && said.contains(text), "{path}: {said}");
+            let leak = ["7777", "SECRET", "OTHER"].into_iter().find(|word| said.contains(word));
+            assert_eq!(leak, None, "{path}: {said}");
+        }
+    }
+    assert_eq!(member.ask_anonymously("GET", "/explain?task=cpu/OTHER", "").await.status, 404);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_alert_that_is_queued_for_a_failing_receiver_shows_the_error() {
+    let receiver = Switchable::start(0).await;
+    receiver.answer(401);
+    let member = Daemon::start().await;
+    let handler = json!({"id": "h", "kind": "post", "options": {"url": receiver.url}});
+    member.send("POST", "/alerts/topics/t/handlers", &handler).await;
+    define(&member, "m", r#".warn(lambda: "v" > 50)"#).await;
+
+    // The lower level isn't attempted before the next probe of the receiver.
+    for (value, text) in [(99, "delivery to t/h failed: "), (60, "it's still queued, because")] {
+        member.write(&format!("m,host=a v={value}")).await;
+        let said = explains(&member, "task=m/a", "not-delivered", text).await;
+        assert!(said["answer"].to_string().contains("401"), "{said}");
+    }
+    let said = member.ask_anonymously("GET", "/explain?task=m/a", "").await.json();
+    assert_eq!(said["cause"], "not-delivered", "{said}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_batch_alert_that_fires_again_for_an_old_row_has_its_delivery() {
+    let influxdb = Switchable::start(99).await;
+    let member = influxdb.member().await;
+    member.define_log_handler("t", "file", &member.path("alerts")).await;
+    define_batch(&member, "b", "").await;
+    explains(&member, "task=b", "sent", "a notification was sent").await;
+
+    member.ask("DELETE", "/tasks/b", "").await.success();
+    explains(&member, "task=b/a", "sent", "ended").await;
+    define_batch(&member, "b", "").await;
+    let said = explains(&member, "task=b", "sent", "a notification was sent").await;
+    assert!(!said.to_string().contains("isn't in the history"), "{said}");
+}
