@@ -179,8 +179,19 @@ impl Events {
         let other = self.group_messages.kept_open_by(context, handler, &event, has_left);
         let other = other.or_else(|| self.still_reported_by(&attempt.handler, handler, &event));
         match other.or_else(|| self.overtaken_by(&attempt.handler, handler, queued)) {
-            Some(other) => Err(End::Skipped(format!("the handler {other} still has the incident"))),
+            Some(other) => {
+                self.leave_incident_to(&other, handler, &event);
+                Err(End::Skipped(format!("the handler {other} still has the incident")))
+            }
             None => Ok(event),
+        }
+    }
+
+    /// The queue of the `holder` may have delivered nothing yet, and would then drop its recovery
+    /// after a long outage. That recovery now has to stand in for this `end`.
+    fn leave_incident_to(&mut self, holder: &HandlerName, sender: &Handler, end: &Event) {
+        if let Some(state) = self.same_alert_in(&holder.topic, sender, end) {
+            self.dedup.note_uncertain(QueueId::new(&state, &holder.handler));
         }
     }
 

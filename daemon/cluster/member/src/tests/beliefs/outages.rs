@@ -227,6 +227,29 @@ fn an_edit_of_the_handler_sends_its_waiting_alerts_at_once() {
 }
 
 #[test]
+fn an_incident_whose_end_was_left_to_another_queue_is_closed_after_a_long_outage() {
+    for members in [1, 3] {
+        let mut run = Run::new(members);
+        run.raise("a", Critical);
+        run.world.run(MINUTE);
+        run.behave("notify", Refuses);
+        run.raise("a", Level::Ok);
+        run.world.run(10 * MINUTE);
+        let plain = HandlerSpec { notify: None, ..spec(TOPIC, "notify", 0) };
+        let put = Command::PutHandler { spec: Arc::new(plain), create: false, file: None };
+        run.world.command(0, put).expect("valid");
+        run.world.run(MINUTE);
+        run.raise("a", Critical);
+        run.world.run(5 * MINUTE);
+        run.raise("a", Level::Ok);
+        run.world.run(2 * TIMEOUT);
+        run.behave("notify", Accepts);
+        run.world.run(2 * MINUTE);
+        assert_eq!(run.receivers.borrow()["notify"].belief(), BTreeMap::new(), "{members}");
+    }
+}
+
+#[test]
 fn a_fallback_takes_over_as_soon_as_an_alert_is_refused() {
     let mut run = Run::new(3);
     let route = alert::HandlerMatch::Matchers(vec!["level=CRITICAL".to_owned()]);
