@@ -312,7 +312,13 @@ impl Events {
             // A queue's later events must reach the same receiver as its first.
             let since = self.dedup.waiting_in(QueueId::new(&event, &id)).next()?.since;
             let is_plain = event.forced.is_none() && event.group.is_none();
-            let is_stuck = since + RETIREMENT <= self.now.elapsed && !event.body.source.is_replay();
+            // Without other members, no turns are left, and a crash would lose the only copy.
+            let wait = match self.order.is_alone() {
+                true if self.tasks.is_running(&event.body.data.task) => Duration::ZERO,
+                true => DELAY,
+                false => RETIREMENT,
+            };
+            let is_stuck = since + wait <= self.now.elapsed && !event.body.source.is_replay();
             let is_stuck = is_stuck && !self.is_running_anywhere(&event);
             let name = HandlerName { topic: event.topic.clone(), handler: id.clone() };
             let retired = self.handlers.retired(&name).filter(|_| is_plain && is_stuck)?;

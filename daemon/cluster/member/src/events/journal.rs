@@ -27,7 +27,7 @@ impl Events {
         // Each withdrawn range comes with the length of `pending` at its record, because it applies
         // only to the events before that record.
         let mut withdrawn: BTreeMap<RowKey, Vec<_>> = BTreeMap::new();
-        let mut expired = BTreeMap::new();
+        let mut expired: BTreeMap<QueueId, Vec<_>> = BTreeMap::new();
         let mut collected = Vec::new();
         let mut reports = Vec::new();
         let mut unreported = BTreeMap::new();
@@ -59,7 +59,7 @@ impl Events {
                     withdrawn.entry(key).or_default().push((pending.len(), first..=last));
                 }
                 Record::Expired(queue, last) => {
-                    expired.insert(queue, (pending.len(), last));
+                    expired.entry(queue).or_default().push((pending.len(), last));
                 }
                 Record::Collected(saved) => collected.push(saved),
                 Record::Report(report) => reports.push(report),
@@ -99,8 +99,9 @@ impl Events {
                 withdrawn.get(&row_key(&event.topic, event.body.key())).into_iter().flatten();
             let queue = QueueId::new(&event, &handler);
             let position = event.body.position;
+            let mut expiries = expired.get(&queue).into_iter().flatten();
             let is_dropped = ranges.any(|(end, range)| index < *end && range.contains(&position))
-                || expired.get(&queue).is_some_and(|(end, last)| index < *end && position <= *last);
+                || expiries.any(|(end, last)| index < *end && position <= *last);
             if !is_dropped {
                 let event = carrying.get(&(queue, position)).cloned().unwrap_or(event);
                 self.resume_pending(event, &handler);

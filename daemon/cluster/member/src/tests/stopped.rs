@@ -102,6 +102,25 @@ fn events_of_a_task_outlive_a_restart_and_a_crash_of_the_only_member() {
 }
 
 #[test]
+fn an_event_outlives_a_crash_right_after_an_edit_has_removed_its_handler() {
+    let edited = || {
+        let Input::TaskStarted(task) = started(&[]) else { unreachable!() };
+        Input::TaskStarted(TaskStarted { version: 2, ..task })
+    };
+    let mut world = waiting();
+    world.input(0, edited());
+    world.run(SECOND);
+    world.kill(0);
+    world.outcome = Outcome::Delivered;
+    world.attempts.clear();
+    world.start(0);
+    world.input(0, edited());
+    world.run(10 * SECOND);
+    assert_eq!(world.attempts.first().map(|(event, _)| event.body.level), Some(Level::Critical));
+    assert_eq!(world.member(0).pending_count(), 0);
+}
+
+#[test]
 fn another_member_delivers_what_a_stopped_one_could_not() {
     let mut world = World::cluster(2);
     world.outcome = fails();
