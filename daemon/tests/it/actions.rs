@@ -120,6 +120,42 @@ async fn ending_a_host_ends_its_silenced_alerts_and_retires_it() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn end_affects_only_what_its_confirmation_named() {
+    for path in ["/ui/alerts?q=word-1", "/ui/alerts?q=word", "/ui/alerts?q=cpu/word-1"] {
+        let member = firing(&[("cpu", "cpu")]).await;
+        let form = Form::open(&member, path, "end-alerts").await;
+        member.write("m,host=word-10 v=1").await;
+        member.shows(path, "cpu/word-10").await;
+        let page = member.page("/ui/alerts?q=word-1").await;
+        assert!(page.contains("forget <code>host=word-1</code>"), "{page}");
+        assert!(page.contains("End 1 alert<"), "{page}");
+
+        form.submit_twice(&member).await;
+        assert_eq!(states_of(&member, Word).await, [""; 0], "{path}");
+        assert_eq!(states(&member, "tag=host=word-10").await, ["cpu firing"], "{path}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn end_retires_a_host_at_all_levels_or_does_not_suggest_it() {
+    let member = firing(&[("cpu", "cpu")]).await;
+    let script = "stream|from('d').groupBy('host')|alert().warn(lambda: TRUE).topic('disk')";
+    member.define("disk", script).await;
+    member.write("d,host=word-1 v=1").await;
+    let path = "/ui/alerts?q=word-1&level=CRITICAL";
+    let page = member.shows(path, "End 2 alerts").await;
+    assert!(page.contains("gone for good"), "{page}");
+    for query in ["q=cpu/word-1", "q=word-1&task=cpu"] {
+        let other = member.shows(&format!("/ui/alerts?{query}"), "End 1 alert").await;
+        assert!(!other.contains("gone for good"), "{query}");
+    }
+
+    Form::find(&page, "end-alerts").submit_twice(&member).await;
+    let left = member.ask("DELETE", "/alerts?tag=host=word-1", "").await.json();
+    assert_eq!(left, json!({"ended": [], "forgotten": []}));
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_host_without_alerts_can_be_retired() {
     let member = firing(&[]).await;
     let form = Form::open(&member, "/ui/alerts?q=host%3Dmatcher-1", "end-alerts").await;

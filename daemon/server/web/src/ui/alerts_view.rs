@@ -114,7 +114,7 @@ fn render(
         @if !problems.is_empty() { (problem_list(&problems, now)) }
         (incomplete_notice(snapshot))
         (controls(filter, &matching, &tags, best))
-        (bulk_actions::buttons(filter, selection, &matching, viewer))
+        (bulk_actions::buttons(snapshot, filter, selection, &matching, viewer))
         div #list {
             @if groups.is_empty() {
                 p .card .empty {
