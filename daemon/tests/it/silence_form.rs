@@ -66,6 +66,24 @@ async fn a_silence_has_the_chosen_length_and_is_renewed_as_it_was_planned() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_renewal_has_the_length_that_its_form_shows_as_chosen() {
+    let member = Daemon::start().await;
+    for (planned, clicked, expect) in [("3d", Some("30m"), "30m"), ("118m50s", None, "2h")] {
+        new_form(&member).await.with("length", planned).submit_twice(&member).await;
+        let first = the_silence(&member).await;
+        end(&member).await;
+        let renew = format!("/ui/new-silence?renew={}", first["id"].as_str().expect("an id"));
+        let mut form = Form::open(&member, &renew, "new-silence").await;
+        if let Some(clicked) = clicked {
+            form = form.with("for", clicked);
+        }
+        form.submit_twice(&member).await;
+        assert_eq!(Some(length(&the_silence(&member).await)), Duration::parse_influx(expect));
+        end(&member).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn an_edited_matcher_is_saved_without_a_preview() {
     let member = Daemon::start().await;
     new_form(&member).await.with("match", "host=b").submit_twice(&member).await;

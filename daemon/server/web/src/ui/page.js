@@ -213,6 +213,11 @@ document.addEventListener("input", ({ target }) => {
   history.replaceState(null, "", location.pathname + (query && `?${query}`));
   schedule(TYPING_DELAY, true);
 });
+// A custom duration or end would override the choice that the reader has just made.
+document.addEventListener("click", ({ target }) => {
+  if (!target.matches("#confirm .choices input")) return;
+  for (const field of target.form.querySelectorAll("[name=length], [name=until]")) field.value = "";
+});
 document.addEventListener("visibilitychange", () => schedule(0));
 document.addEventListener("formdata", ({ target, formData }) => {
   for (const { name, value } of target.querySelectorAll("input[data-time]")) {

@@ -30,7 +30,7 @@ const GRACE: Duration = Duration::from_secs(5 * 60);
 
 #[derive(Debug, Default)]
 pub(super) struct Entered {
-    /// One of [`DURATIONS`].
+    /// The chosen one of [`DURATIONS`], or the length of a silence that is renewed.
     pub(super) duration: String,
     /// Any duration. It overrides `duration`.
     pub(super) length: String,
@@ -110,9 +110,13 @@ impl Entered {
 
     /// The same silence again, from now on.
     pub(super) fn for_renewal(silence: &Silence) -> Self {
-        let planned = silence.planned_length();
-        let minutes = (planned.as_secs_f64() / 60.0).round().max(1.0) as i64;
-        let length = Duration::from_secs(60 * minutes);
+        let seconds = silence.planned_length().as_secs_f64().round() as u64;
+        let mut minutes = ((seconds + 30) / 60).max(1);
+        // An edit of the matchers leaves an odd remainder of the length that someone has chosen.
+        if !seconds.is_multiple_of(60) && minutes > 10 {
+            minutes = minutes.next_multiple_of(5);
+        }
+        let length = Duration::from_secs(60 * minutes as i64);
         let mut entered = Self {
             duration: DEFAULT_DURATION.to_owned(),
             during: silence.during.join("; "),
@@ -122,7 +126,8 @@ impl Entered {
         let mut offered = DURATIONS.into_iter().map(|(value, _)| value);
         match offered.find(|value| entered.length_of_choice(value) == Some(length)) {
             Some(value) => value.clone_into(&mut entered.duration),
-            None => entered.length = length.to_string(),
+            // In minutes, because `2h` would stand for a year if the silence recurs.
+            None => entered.duration = format!("{minutes}m"),
         }
         entered
     }

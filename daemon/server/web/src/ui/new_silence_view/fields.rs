@@ -39,16 +39,25 @@ pub(in crate::ui) fn durations(caller: &Caller) -> Vec<(&'static str, &'static s
 impl Fields<'_> {
     pub(super) fn for_new(&self) -> Html {
         let Entered { duration, length, start, during, .. } = self.entered;
+        let offered = durations(self.caller);
+        let is_offered = offered.iter().any(|(value, _)| value == duration);
+        let unusual = Duration::parse_influx(duration).filter(|_| !is_offered);
         html! {
             fieldset #duration {
                 legend .label { "Duration" }
                 div .choices {
-                    @for (value, label) in durations(self.caller) {
+                    @for (value, label) in offered {
                         label .default[value == DEFAULT_DURATION] {
                             input type="radio" name="for" value=(value) checked[value == duration];
                             // `page.css` shows the length that applies.
                             @if value == DEFAULT_DURATION { span { i .once { (label) } i .recurring { "1 year" } } }
                             @else { span { (label) } }
+                        }
+                    }
+                    @if let Some(unusual) = unusual {
+                        label {
+                            input type="radio" name="for" value=(duration) checked;
+                            span { (unusual.to_string()) }
                         }
                     }
                 }
