@@ -99,6 +99,24 @@ async fn an_edited_matcher_is_saved_without_a_preview() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn moving_a_silence_keeps_its_length_and_an_extension_adds_to_its_current_end() {
+    let member = Daemon::start().await;
+    let form = new_form(&member).await.with("start", "2100-01-08T10:00").with("for", "8h");
+    form.submit_twice(&member).await;
+    let edit = link(&member.page("/ui/silences").await, "Extend or edit");
+    let open = async || Form::open(&member, &edit, "new-silence").await;
+
+    open().await.with("start", "2100-01-01T10:00").submit_twice(&member).await;
+    assert_eq!(the_silence(&member).await["end"], "2100-01-01T18:00:00Z");
+
+    let outdated = open().await;
+    open().await.with("extended", "2h").submit_twice(&member).await;
+    assert_eq!(the_silence(&member).await["end"], "2100-01-01T20:00:00Z");
+    assert_eq!(outdated.with("extended", "1h").submit(&member).await.status, 303);
+    assert_eq!(the_silence(&member).await["end"], "2100-01-01T21:00:00Z");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_mistake_is_shown_next_to_its_field_and_the_input_is_kept() {
     let member = Daemon::start().await;
     for (name, value, expect) in [

@@ -92,7 +92,8 @@ impl Draft {
         let selector = self.scope.as_ref().map_err(Mistake::clone)?.selector.clone();
         selector.validate().map_err(|error| Mistake::new(Place::Matchers, error))?;
         if let Some(old) = &self.edited {
-            let edit = self.entered.to_edit(old, selector, clock::now())?;
+            let author = viewer.caller.author_claiming("");
+            let edit = self.entered.to_edit(old, selector, &author, clock::now())?;
             silences::edit(app, &viewer.caller, old.id.clone(), edit, new_id).await?;
         } else {
             let silence = self.entered.to_silence(selector, clock::now())?;

@@ -37,8 +37,10 @@ pub(super) struct Entered {
     pub(super) start: String,
     /// Periods, separated by semicolons.
     pub(super) during: String,
-    /// For an edit: the end that the chosen extension gives.
+    /// For an edit: the duration that is added to the end. Empty for none.
     pub(super) extended: String,
+    /// For an edit: the length that the silence had when the form was shown, in nanoseconds.
+    shown_length: String,
     /// For an edit: any end. It overrides `extended`.
     pub(super) until: String,
     pub(super) comment: String,
@@ -80,6 +82,7 @@ impl Entered {
             start: text("start"),
             during: text("during"),
             extended: text("extended"),
+            shown_length: text("shown-length"),
             until: text("until"),
             comment: text("comment"),
         }
@@ -93,6 +96,7 @@ impl Entered {
             ("start", &self.start),
             ("during", &self.during),
             ("extended", &self.extended),
+            ("shown-length", &self.shown_length),
             ("until", &self.until),
             ("comment", &self.comment),
         ];
@@ -156,25 +160,46 @@ impl Entered {
         Ok(silence)
     }
 
+    /// `old` is the silence as it is now, and `author` the person who edits it.
     pub(super) fn to_edit(
         &self,
         old: &Silence,
         selector: Selector,
+        author: &str,
         now: Time,
     ) -> Result<SilenceEdit, Mistake> {
         let keeps_start = time_field::parse(&self.start)
             .is_some_and(|start| start.truncate(MINUTE) == old.begin.truncate(MINUTE));
-        let end = if self.until.is_empty() { &self.extended } else { &self.until };
+        let begin = if keeps_start { None } else { self.start(now)? };
+        // A silence that hasn't begun keeps its length.
+        let moved = begin.filter(|_| old.begin > now);
+        let kept_end = moved.map_or(old.end, |begin| begin.plus(old.end.since(old.begin)));
+        let end = match parse_time(&self.until, Place::End)? {
+            Some(until) => until,
+            None => kept_end.plus(self.extension(old, author)?),
+        };
         let edit = SilenceEdit {
             selector,
-            begin: if keeps_start { None } else { self.start(now)? },
-            end: parse_time(end, Place::End)?,
+            begin,
+            end: (end != old.end).then_some(end),
             during: Some(self.periods()),
             author: String::new(),
             comment: Some(self.comment.clone()),
         };
         check_that_it_applies(&old.edit(edit.clone(), String::new(), now)?.silence, now)?;
         Ok(edit)
+    }
+
+    /// Zero if the author has already made this extension, as when the form is sent twice.
+    fn extension(&self, old: &Silence, author: &str) -> Result<Duration, Mistake> {
+        if self.extended.is_empty() {
+            return Ok(Duration(0));
+        }
+        let invalid = || Mistake::new(Place::Form, "choose the extension again");
+        let extension = Duration::parse_influx(&self.extended).ok_or_else(invalid)?;
+        let before = old.end.since(old.begin).0.saturating_sub(extension.0);
+        let is_repeated = old.author == author && self.shown_length == before.to_string();
+        Ok(if is_repeated { Duration(0) } else { extension })
     }
 
     fn length_of_choice(&self, value: &str) -> Option<Duration> {

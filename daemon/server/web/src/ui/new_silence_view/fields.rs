@@ -76,14 +76,15 @@ impl Fields<'_> {
 
     pub(super) fn for_edit(&self, silence: &Silence, now: Time) -> Html {
         let Entered { start, during, extended, until, .. } = self.entered;
-        // The value is a time, so that a form that is sent twice extends only once.
-        let ends = EXTENSIONS
-            .map(|(hours, label)| (silence.end.plus(Duration::from_secs(hours * 3600)), label));
-        let allowed = ends
-            .into_iter()
-            .filter(|(end, _)| may_last(self.caller, end.since(silence.begin), false));
-        let choices = allowed.map(|(end, label)| (end.to_string(), label));
+        let length = silence.end.since(silence.begin);
+        let extensions =
+            EXTENSIONS.map(|(hours, label)| (Duration::from_secs(hours * 3600), label));
+        let allowed = extensions.into_iter().filter(|(extension, _)| {
+            may_last(self.caller, Duration(length.0.saturating_add(extension.0)), false)
+        });
+        let choices = allowed.map(|(extension, label)| (extension.to_string(), label));
         html! {
+            input type="hidden" name="shown-length" value=(length.0.to_string());
             fieldset #extension {
                 legend .label { "Ends " (moment(silence.end)) ". Extend by" }
                 div .choices {
@@ -98,7 +99,7 @@ impl Fields<'_> {
             details #schedule open[self.shows_schedule([start, during, until])] {
                 summary { "Edit schedule" }
                 div .fields {
-                    @if silence.begin > now { (self.time("Start", "start", start, Place::Start)) }
+                    @if silence.begin > now { (self.time("Start (keeps the length)", "start", start, Place::Start)) }
                     (self.during())
                     (self.time("End (overrides the extension)", "until", until, Place::End))
                 }
