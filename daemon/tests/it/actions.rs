@@ -198,7 +198,13 @@ async fn an_acknowledgement_has_a_comment_and_never_replaces_that_of_a_colleague
         // A colleague is quicker than the reader of the page.
         let colleague = json!({"alert": id, "author": "bob", "comment": "mine"}).to_string();
         member.ask_anonymously("POST", "/acknowledgements", &colleague).await.success();
-        acknowledge().await;
+        if let Some(form) = &form {
+            let page = form.submit(&member).await.text();
+            let told = format!("{id} is already acknowledged by bob (localhost): mine");
+            assert!(page.contains(&told) && page.contains(&comment()), "{entry:?}: {page}");
+        } else {
+            acknowledge().await;
+        }
         let expect = (json!("bob (localhost)"), json!("mine"));
         assert_eq!(acknowledgement_of(&member, entry).await, Some(expect), "{entry:?}");
 

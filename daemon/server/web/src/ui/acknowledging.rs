@@ -8,13 +8,15 @@ use std::collections::BTreeSet;
 use app::App;
 use app::status::alerts::{AlertSnapshot, ListedAlert};
 use axum::response::{IntoResponse as _, Redirect};
-use maud::html;
+use maud::{Html, html};
+use member::Member;
 use model::Str;
+use notify::Acknowledgement;
 use platform::system::clock;
 
 use super::layout::{self, PAGE_ROWS, Tab};
 use super::rows::alert_row;
-use super::text::count;
+use super::text::{LINE, NAME, count, cut};
 use super::viewer::Viewer;
 use super::{PageResult, form};
 use crate::api::acknowledgements;
@@ -45,11 +47,47 @@ pub(super) async fn submit(
     }
     if is_undo {
         acknowledgements::remove(app, ids).await?;
-    } else {
-        let comment = form.fields.get("comment").trim();
-        acknowledgements::add(app, &form.viewer.caller, ids, "", comment).await?;
+        return Ok(Redirect::to(&form.back).into_response());
     }
-    Ok(Redirect::to(&form.back).into_response())
+
+    let comment = form.fields.get("comment").trim();
+    acknowledgements::add(app, &form.viewer.caller, ids, "", comment).await?;
+    let quicker = quicker_colleagues(app, &form, selected, comment).await?;
+    if quicker.is_empty() {
+        return Ok(Redirect::to(&form.back).into_response());
+    }
+    let content = html! {
+        @for Acknowledgement { alert, author, comment: theirs, .. } in quicker.iter().take(PAGE_ROWS) {
+            p .notice {
+                (cut(alert, LINE)) " is already acknowledged by " (cut(author, NAME))
+                @if !theirs.is_empty() { ": " (theirs) }
+            }
+        }
+        @if quicker.len() < selected.len() { p { "The other alerts are acknowledged too." } }
+        @if !comment.is_empty() { p { "Your comment wasn't added to the alerts above: " (comment) } }
+    };
+    form.notice(app, "Already acknowledged", content).await
+}
+
+/// The acknowledgements that others have given the `selected` alerts since the form was shown.
+async fn quicker_colleagues(
+    app: &App,
+    form: &Submitted<'_>,
+    selected: &[ListedAlert<'_>],
+    comment: &str,
+) -> PageResult<Vec<Acknowledgement>> {
+    let ids: BTreeSet<Str> = selected.iter().map(|listed| listed.alert.id.clone()).collect();
+    let look = move |member: &Member| -> Vec<Acknowledgement> {
+        ids.iter().filter_map(|id| member.acknowledgements().get(id).cloned()).collect()
+    };
+    let mut found = app.member.look(look).await?;
+    let author = form.viewer.caller.author_claiming("");
+    let shown_at = form::shown_at(form.fields);
+    found.retain(|one| {
+        let is_own = *one.author == *author && *one.comment == *comment;
+        one.at >= shown_at && !is_own
+    });
+    Ok(found)
 }
 
 /// Returns the IDs to change, and the `firing` alerts that have one of them but aren't selected.
@@ -71,6 +109,16 @@ pub(super) fn plan<'a>(
 impl Submitted<'_> {
     pub(super) fn needs_question(&self, others: &[ListedAlert<'_>]) -> bool {
         !others.is_empty() && self.fields.get("confirmed").is_empty()
+    }
+
+    /// A page that says why the form didn't have its full effect.
+    pub(super) async fn notice(&self, app: &App, title: &str, reason: Html) -> PageResult {
+        let content = html! {
+            h1 { (title) }
+            (reason)
+            p .buttons data-posted { a .button .primary href=(self.back) { "Continue" } }
+        };
+        layout::page(app, self.viewer, Tab::Alerts, title, content).await
     }
 
     /// A page that offers to send the form again, and to include these alerts.

@@ -83,6 +83,12 @@ pub(super) async fn read(app: &App, caller: &Caller, form: &Submission) -> PageR
     Err(ApiError::new(StatusCode::FORBIDDEN, text).into())
 }
 
+/// When the page of a form was rendered. `fields` are those that [`read`] has returned.
+pub(super) fn shown_at(fields: &Params) -> Time {
+    let (expiry, _) = fields.get("token").split_once('.').unwrap_or_default();
+    Time(expiry.parse().unwrap_or_default()).minus(VALIDITY)
+}
+
 async fn signing_key(app: &App) -> PageResult<hmac::Key> {
     let cluster_key = app.member.look(|member| member.key().clone()).await?;
     let cluster_key = hmac::Key::new(hmac::HMAC_SHA256, cluster_key.expose());
