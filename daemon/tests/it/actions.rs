@@ -269,6 +269,16 @@ async fn silencing_an_alert_creates_one_silence() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn silencing_a_row_that_has_recovered_says_so_and_leads_back_to_the_list() {
+    let member = firing(&[("cpu", "cpu")]).await;
+    let form = first_row(&member, &SelectedRow.page()).await.with("for", "1h");
+    member.ask("DELETE", "/alerts?tag=host=selectedrow-1", "").await.success();
+    let page = form.submit(&member).await.text();
+    assert!(page.contains("The selected alerts have recovered"), "{page}");
+    assert_eq!(link(&page, "Continue"), SelectedRow.page());
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn the_enter_key_acknowledges_rows_if_no_duration_is_chosen() {
     let member = firing(&[("cpu", "cpu")]).await;
     first_row(&member, &SelectedRow.page()).await.with("for", "").submit_twice(&member).await;

@@ -94,6 +94,8 @@ async fn pages_say_who_is_logged_in_and_offer_only_what_is_permitted() {
             let page = page.success().text();
             assert_eq!(page.contains(&format!("Logged in as <b>{user}<")), !user.is_empty());
             assert_eq!(page.contains("Log in"), user.is_empty(), "{user} {view}");
+            let is_read_only = user == "reader" && view.starts_with("new-silence");
+            assert_eq!(page.contains("saving it requires"), is_read_only, "{user} {view}");
             for (actions, expect) in [(for_silence, may_silence), (for_api, has_api)] {
                 for action in actions {
                     assert_eq!(page.contains(action), expect, "{user} {view} {action}");

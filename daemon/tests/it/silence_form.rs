@@ -96,6 +96,12 @@ async fn an_edited_matcher_is_saved_without_a_preview() {
     form.with("match", "host=c").submit_twice(&member).await;
     let edited = the_silence(&member).await;
     assert_eq!((&edited["match"], &edited["end"]), (&json!(["host=c"]), &first["end"]));
+
+    let replaced = member.page(&edit).await;
+    assert!(
+        replaced.contains("This silence has ended") && !replaced.contains("<form"),
+        "{replaced}"
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]

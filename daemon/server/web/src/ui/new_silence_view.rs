@@ -52,6 +52,15 @@ struct Scope {
 /// parameters of [`linked_alerts`].
 pub(super) async fn preview(app: AppState, viewer: Viewer, params: Params) -> PageResult {
     let draft = Draft::read(&app, &params).await?;
+    if draft.edited.as_ref().is_some_and(|silence| silence.end <= draft.snapshot.now) {
+        let title = "This silence has ended";
+        let content = html! {
+            h1 { (title) }
+            p { "It can no longer be edited. If its matchers or periods were changed, a new silence has replaced it." }
+            p .buttons { a .button href="silences" { "View silences" } }
+        };
+        return layout::page(&app, &viewer, Tab::Silences, title, content).await;
+    }
     draft.page(&app, &viewer, &params, None).await
 }
 
@@ -121,6 +130,9 @@ impl Draft {
             html! {
                 @if viewer.is_at_unknown_address { p #refused .notice .critical { (layout::unknown_address_note()) } }
                 h1 { (title) }
+                @if !viewer.is_anonymous() && !viewer.caller.has(Needs::Silence) {
+                    p #read-only .notice { "You can preview a silence, but saving it requires the " code { "silence" } " permission." }
+                }
                 (incomplete_notice(&self.snapshot))
                 @if let Some(scope) = scope { (scope.notices()) }
                 div #draft-columns .columns .form-first {

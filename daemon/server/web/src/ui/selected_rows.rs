@@ -104,8 +104,15 @@ pub(super) async fn submit(app: AppState, viewer: Viewer, body: form::Submission
         let mut shown = snapshot.listed(&selection);
         shown.retain(|listed| filter.shows(listed) && filter.finds(listed));
         SelectedRows::find(&fields, &shown, &snapshot.listed(&Selection::default()))
-    })?;
+    });
     let form = Submitted { viewer: &viewer, fields: &fields, action: "selected-rows", back };
+    let Some(rows) = rows else {
+        let reason = html! {
+            p { "The selected alerts have recovered, or have been silenced or regrouped, since you loaded the list." }
+        };
+        let page = form.notice(&app, "Nothing was changed", reason).await?;
+        return Ok((StatusCode::CONFLICT, page).into_response());
+    };
     if !is_silence(&fields) {
         let selected: Vec<_> = rows.alerts.into_values().collect();
         return acknowledging::submit(&app, form, &snapshot, &selected).await;
@@ -140,12 +147,13 @@ fn is_silence(fields: &Params) -> bool {
 }
 
 impl<'a> SelectedRows<'a> {
-    /// `shown` are the alerts of the form's list, and `all` includes the recovered ones.
+    /// `shown` are the alerts of the form's list, and `all` includes the recovered ones. Returns
+    /// `None` if a row is gone, or none of the selected alerts is still active.
     fn find(
         fields: &'a Params,
         shown: &[ListedAlert<'a>],
         all: &[ListedAlert<'a>],
-    ) -> ApiResult<Self> {
+    ) -> Option<Self> {
         let rows = fields.pairs().filter(|(name, _)| *name == "row");
         let mut wanted: BTreeSet<&str> = rows.map(|(_, id)| id).collect();
         let best = Grouping::parse(fields.get("best")).unwrap_or(Grouping::Task);
@@ -166,11 +174,7 @@ impl<'a> SelectedRows<'a> {
             }
         }
 
-        if !wanted.is_empty() || alerts.is_empty() {
-            let text = "the selected rows are no longer in the list: go back and select them again";
-            return Err(ApiError::new(StatusCode::CONFLICT, text));
-        }
-        Ok(Self { groups, alerts, others })
+        (wanted.is_empty() && !alerts.is_empty()).then_some(Self { groups, alerts, others })
     }
 
     /// One selector for each group, and then by ID for the other alerts. A group gets none if
@@ -242,7 +246,7 @@ mod tests {
         let rows = rows.split_whitespace().map(|row| ("row".to_owned(), id(row)));
         let fields = Params(rows.chain(fixed).collect());
 
-        let Ok(rows) = SelectedRows::find(&fields, &all[..shown], &all) else {
+        let Some(rows) = SelectedRows::find(&fields, &all[..shown], &all) else {
             return "refused".to_owned();
         };
         let host = |id: &str| id[5..6].to_owned();
