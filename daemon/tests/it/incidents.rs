@@ -5,7 +5,7 @@ use platform::system::clock;
 use serde_json::json;
 
 use crate::daemon::{ALERT, Daemon, holds_nothing};
-use crate::form::link;
+use crate::form::{Form, link};
 use crate::http_client::request;
 use crate::wait::{same, until};
 
@@ -55,6 +55,20 @@ async fn a_range_lists_everything_that_was_firing_in_it() {
     ] {
         assert_eq!(listed(&member, &query).await, expect, "{query}");
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_range_of_a_grouped_row_survives_the_date_picker() {
+    let member = Daemon::start().await;
+    member.define("cpu", ALERT).await;
+    let lines = ["a", "b", "c", "d", "e"].map(|host| format!("cpu,host={host} value=99"));
+    member.write(&lines.join("\n")).await;
+    let list = member.shows("/ui/incidents", "and 4 more").await;
+
+    let form = Form::open(&member, &link(&list, "and 4 more"), "incidents").await;
+    let [range, end] = ["range", "until"].map(|name| form.get(name));
+    let page = member.page(&format!("/ui/incidents?task=cpu&range={range}&until={end}")).await;
+    assert!(range != "0s" && page.contains("5 incidents since"), "{range}: {page}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

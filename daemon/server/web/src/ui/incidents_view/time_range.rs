@@ -45,7 +45,11 @@ impl TimeRange {
         Ok(Self { since: end.minus(length), until, length })
     }
 
-    pub(super) fn between(since: Time, until: Time) -> Self {
+    /// The whole minutes that include both times, because the date picker has no seconds.
+    pub(super) fn between(first: Time, last: Time) -> Self {
+        let minute = Duration::from_secs(60);
+        let since = first.truncate(minute);
+        let until = last.truncate(minute).plus(minute);
         Self { since, until: Some(until), length: until.since(since) }
     }
 
