@@ -179,6 +179,30 @@ async fn series_are_selected_by_matchers_or_by_an_id_that_never_fired() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn an_id_that_two_rules_have_raised_needs_a_task() {
+    let member = Daemon::start().await;
+    let tasks = ["one", "two"];
+    for task in tasks {
+        let alert = format!(r#"alert().id('same').crit(lambda: "v" > 90).topic('{task}')"#);
+        member.define(task, &format!("stream|from()|{alert}")).await;
+    }
+    for (value, state) in [(99, "CRITICAL"), (1, "OK")] {
+        member.write(&format!("m v={value}")).await;
+        for task in tasks {
+            let path = format!("/kapacitor/v1/history?task={task}");
+            member.shows(&path, &format!("same is {state}")).await;
+            member.get(&format!("/incident?alert=same&task={task}")).await;
+            assert_eq!(member.get(&format!("/explain?alert=same&task={task}")).await["task"], task);
+        }
+        for path in ["/explain?task=same", "/incident?alert=same"] {
+            let answer = member.ask("GET", path, "").await;
+            assert_eq!(answer.status, 400, "{state} {path}");
+            assert!(answer.error().contains("specify one of one, two"), "{answer:?}");
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_reader_learns_what_happened_to_an_alert_and_nothing_about_its_rule() {
     let member = Daemon::start().await;
     member.define_log_handler("t", "file", &member.path("alerts")).await;

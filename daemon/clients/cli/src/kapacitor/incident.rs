@@ -54,7 +54,11 @@ fn render(report: &IncidentReport, zone: &TimeZone) -> String {
     let row = |entry: &TimelineEntry| {
         [dates::reformat(&entry.time, "%Y-%m-%d %H:%M:%S", zone), entry.line()]
     };
-    table::render(["Time", "Event"].map(|title| left(title, 0)), report.timeline.iter().map(row))
+    let columns = ["Time", "Event"].map(|title| left(title, 0));
+    let timeline = table::render(columns, report.timeline.iter().map(row));
+    let task =
+        if report.task.is_empty() { String::new() } else { format!("Task: {}\n", report.task) };
+    format!("Alert: {}\n{task}\n{timeline}", report.id)
 }
 
 #[cfg(test)]
@@ -77,6 +81,7 @@ mod tests {
         });
         for (format, code, expect) in [
             ("text", 0, "2026-01-31 03:00:00 a|b (n)"),
+            ("text", 0, "Alert: db1\nTask: disk\n"),
             ("json", 0, r#""kind": "level""#),
             ("markdown", 0, r"| 2026-01-31T03:00:00Z | a\|b (n) |"),
             ("yaml", 2, ""),

@@ -1,6 +1,8 @@
 //! Finds out what a question is about: a task, a current alert, an incident in the history, or an
 //! alert that has never fired.
 
+use std::collections::BTreeSet;
+
 use alert::{CurrentAlert, Level};
 use dataplane::definition::TaskStatus;
 use engine::Hold;
@@ -143,6 +145,8 @@ async fn find_alert(
             Err(ExplainError::NeedsRules)
         };
     }
+    let tasks = incidents.iter().map(|incident| &*incident.first().task);
+    require_one_task(id, tasks.filter(|task| app.tasks.task(task).is_some()))?;
     if let Some(last) = incidents.last() {
         let record = incident.as_ref().map_or(last.last(), IncidentAt::rise);
         let task = record.task.to_string();
@@ -169,6 +173,7 @@ async fn find_current(app: &App, task: &str, id: &str) -> ExplainResult<Option<S
     // The selector takes `*` and `?` in the id for wildcards.
     let selector = Selector { task: task.to_owned(), alert: id.to_owned(), ..Selector::default() };
     let found = current_alerts(app, &selector, |alert| *alert.id == *id).await?;
+    require_one_task(id, found.iter().map(|current| &*current.alert.origin.task))?;
     Ok(found.into_iter().next().map(|current| Subject {
         task: current.alert.origin.task.to_string(),
         alert: Some(current.alert.id.clone()),
@@ -176,6 +181,19 @@ async fn find_current(app: &App, task: &str, id: &str) -> ExplainResult<Option<S
         incident: None,
         current: Some(current),
     }))
+}
+
+/// Fails if the alerts with this ID come from several tasks, because each has its own explanation.
+fn require_one_task<'a>(id: &str, tasks: impl Iterator<Item = &'a str>) -> ExplainResult<()> {
+    let tasks: BTreeSet<&str> = tasks.collect();
+    if tasks.len() <= 1 {
+        return Ok(());
+    }
+    Err(ExplainError::Ambiguous(format!(
+        "several tasks have raised the alert {id:?}: specify one of {}, as in \
+         `kapacitor explain TASK -alert ID`",
+        Vec::from_iter(tasks).join(", ")
+    )))
 }
 
 /// The selected alerts of enabled tasks that are firing. Only if there are none, the tasks are asked

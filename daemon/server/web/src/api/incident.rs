@@ -28,6 +28,16 @@ pub(super) async fn get(app: AppState, caller: Extension<Caller>, params: Params
         return Err(ApiError::bad("specify the ID of an alert in the parameter alert"));
     }
     let story = find(&app, params.get("alert"), &params).await?;
+    let tasks = story.tasks.iter().map(|task| &**task);
+    let tasks: Vec<&str> = tasks.filter(|task| app.tasks.task(task).is_some()).collect();
+    if tasks.len() > 1 && params.get("rule").is_empty() {
+        return Err(ApiError::bad(format!(
+            "several tasks have raised the alert {:?}: specify one of {}, as in \
+             `kapacitor incident ID -task TASK`",
+            params.get("alert"),
+            tasks.join(", ")
+        )));
+    }
     let report = tokio::task::block_in_place(|| timeline::report(&story, caller.has(Needs::Api)));
     if is_markdown {
         return Ok(text("text/markdown; charset=utf-8", report.to_markdown()));

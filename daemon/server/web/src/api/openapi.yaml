@@ -121,7 +121,7 @@ paths:
           description: The ID of the alert.
           schema: {type: string}
           example: 'cpu:host=db1'
-        - {name: task, in: query, description: The alert's task., schema: {type: string}}
+        - {name: task, in: query, description: The alert's task. Required if several tasks have raised the ID., schema: {type: string}}
         - {name: topic, in: query, description: The alert's topic., schema: {type: string}}
         - name: rule
           in: query

@@ -1,5 +1,7 @@
 //! Reads one incident: its events from the history, and the present state of its alert.
 
+use std::collections::BTreeSet;
+
 use alert::{CurrentAlert, Level};
 use dataplane::cluster::member_handle::Gone;
 use engine::JudgedValues;
@@ -42,6 +44,8 @@ pub struct Story {
     pub is_inhibited: bool,
     /// The other incidents of the alert, oldest first.
     pub others: Vec<Incident>,
+    /// The tasks that have an incident that fits the name. Rules may share an alert ID.
+    pub tasks: BTreeSet<Str>,
     /// The time since which the history has all of the alert's incidents.
     pub complete_since: Option<Time>,
     /// The members that did not respond.
@@ -93,6 +97,8 @@ impl Story {
         let is_own = |incident: &Incident| has_begun(incident) && *incident.first().rule == *rule;
         let index = others.iter().rposition(is_own).or_else(|| others.iter().rposition(has_begun));
         let Some(index) = index else { return Ok(None) };
+        let fitting = others.iter().filter(|other| other.start <= at);
+        let tasks = fitting.map(|other| other.first().task.clone()).collect();
         let incident = others.remove(index);
         others.retain(|other| other.first().task == incident.first().task);
 
@@ -119,6 +125,7 @@ impl Story {
             is_firing,
             is_inhibited,
             others,
+            tasks,
             complete_since: if history.more { None } else { complete_since },
             unanswered: history.unanswered,
             present,
