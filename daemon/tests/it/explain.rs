@@ -242,7 +242,11 @@ async fn a_reader_learns_what_happened_to_an_alert_and_nothing_about_its_rule() 
             assert_eq!(leak, None, "{path}: {said}");
         }
     }
-    assert_eq!(member.ask_anonymously("GET", "/explain?task=cpu/OTHER", "").await.status, 404);
+    for id in ["cpu/OTHER", "no/such/alert"] {
+        let answer = member.ask_anonymously("GET", &format!("/explain?task={id}"), "").await;
+        assert_eq!(answer.status, 404, "{id}");
+        assert!(answer.error().contains("never fired requires the api permission"), "{answer:?}");
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

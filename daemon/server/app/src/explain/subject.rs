@@ -52,7 +52,13 @@ pub(super) async fn find(app: &App, question: &Question) -> ExplainResult<Subjec
         return Ok(subject);
     }
     if !Matchers::are_in(task) {
-        return Err(unknown_task(app, task));
+        let mut error = unknown_task(app, task);
+        if question.access == Access::Alerts
+            && let ExplainError::UnknownTask { advice, .. } = &mut error
+        {
+            advice.push_str(" (an alert that has never fired requires the api permission)");
+        }
+        return Err(error);
     }
     let mut all = Matchers::parse([&**task])?;
     all.extend(matchers.iter().cloned());
