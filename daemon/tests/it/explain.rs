@@ -52,12 +52,16 @@ impl Switchable {
 
     /// A member that queries this InfluxDB.
     pub(crate) async fn member(&self) -> Daemon {
+        self.member_with_lateness("'0s'").await
+    }
+
+    async fn member_with_lateness(&self, lateness: &str) -> Daemon {
         Daemon::with(&[
             ("[[influxdb]]", "enabled", "true"),
             ("[[influxdb]]", "disable-subscriptions", "true"),
             ("[[influxdb]]", "compression", "'none'"),
             ("[[influxdb]]", "urls", &format!("['{}']", self.url)),
-            ("[task]", "lateness", "'0s'"),
+            ("[task]", "lateness", lateness),
         ])
         .await
     }
@@ -139,6 +143,23 @@ async fn an_outage_of_influxdb_comes_before_the_query_and_the_condition() {
     explains(&member, "task=b", "error", "InfluxDB has been unavailable to the task since").await;
     influxdb.answer(200);
     explains(&member, "task=b", "within-limit", "false for v=1").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_next_run_of_a_query_includes_its_wait_for_late_points() {
+    let influxdb = Switchable::start(1).await;
+    let member = influxdb.member_with_lateness("'10s'").await;
+    define_batch(&member, "b", "").await;
+    explains(&member, "task=b", "within-limit", "false for v=1").await;
+    until("the next run is not in the past", async || {
+        // The explanation has whole seconds.
+        let earliest = platform::system::clock::now().minus(model::Duration::from_secs(2));
+        let said = member.get("/explain?task=b").await.to_string();
+        let text = said.split("next run by ").nth(1).and_then(|rest| rest.split('"').next());
+        let next = text.and_then(|text| text.parse::<model::Time>().ok());
+        if next >= Some(earliest) { Ok(()) } else { Err(said) }
+    })
+    .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

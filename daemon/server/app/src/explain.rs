@@ -250,6 +250,7 @@ impl Inquiry<'_> {
             outline: &outline,
             published: &published,
             rows: &samples.rows,
+            lateness: self.settings.lateness,
             now: clock::now(),
         };
         let (stories, mut notes) = block_in_place(|| {

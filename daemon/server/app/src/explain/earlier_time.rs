@@ -53,7 +53,13 @@ pub(super) async fn explain(
     let Replay { samples, results, start } =
         replayed.unwrap_or_else(|_| Err(TOO_SLOW.to_owned())).map_err(ExplainError::Replay)?;
     let outline = inquiry.plan.outline();
-    let sources = Sources { outline: &outline, published: &[], rows: &samples.rows, now: at };
+    let sources = Sources {
+        outline: &outline,
+        published: &[],
+        rows: &samples.rows,
+        lateness: inquiry.settings.lateness,
+        now: at,
+    };
     let mut stories = Vec::new();
     for (sample, (trace, state)) in samples.all.iter().zip(&results) {
         let reached = paths.iter().filter(|path| sample.reaches(path));

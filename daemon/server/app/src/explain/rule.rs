@@ -13,7 +13,7 @@ use engine::{
     ActiveAlert, AlertPath, Condition, DroppedSeries, GroupState, NodeOutline, NodeTrace, PathNode,
     StalledInput, Test, TimerReset, tags_agree,
 };
-use model::{Fields, Str, Tags, Time};
+use model::{Duration, Fields, Str, Tags, Time};
 use rules::inspect::overview::TaskInspection;
 use rules::inspect::series_state::{SeriesState, has_tags};
 use tick::ast::ExprKind;
@@ -49,6 +49,8 @@ pub(super) struct Sources<'a> {
     pub(super) published: &'a [&'a CurrentAlert],
     /// The results of all queries, oldest first.
     pub(super) rows: &'a [Rows],
+    /// A query runs at most this long after its scheduled time, because it waits for late points.
+    pub(super) lateness: Duration,
     pub(super) now: Time,
 }
 
@@ -232,7 +234,8 @@ impl<'a, 'b> Walk<'a, 'b> {
                 let last = last.map_or("has not run yet".to_owned(), |at| {
                     format!("ran {}", age(at, self.now))
                 });
-                format!("{last}{}", upcoming("next run", next))
+                let due = next.map(|next| time(next.plus(self.sources.lateness)));
+                format!("{last}{}", due.map_or_default(|due| format!("; next run by {due}")))
             }
             GroupState::Ok | GroupState::Active(_) => return,
         };

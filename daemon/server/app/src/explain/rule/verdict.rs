@@ -185,7 +185,8 @@ impl Walk<'_, '_> {
         let not_yet = |why: &str| not_firing(Cause::NotJudged, why);
         Some(match (self.facts.holder, waiting) {
             (Some((_, GroupState::Query { last: None, next: Some(next) })), _) => {
-                not_yet(&format!("the query first runs at {}", time(*next)))
+                let due = time(next.plus(self.sources.lateness));
+                not_yet(&format!("the query first runs by {due}"))
             }
             (_, Some(node)) => self.with_delay(not_yet(&format!(
                 "the {} on line {} needs more data for this series",
