@@ -303,3 +303,23 @@ async fn a_batch_alert_that_fires_again_for_an_old_row_has_its_delivery() {
     let said = explains(&member, "task=b", "sent", "a notification was sent").await;
     assert!(!said.to_string().contains("isn't in the history"), "{said}");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn closing_an_incident_below_the_match_is_not_a_notification_of_that_level() {
+    let member = Daemon::start().await;
+    let options = json!({"path": member.path("pages")});
+    let pager = json!({"id": "pager", "kind": "log", "options": options, "notify": {}, "match": ["level=CRITICAL"]});
+    member.send("POST", "/alerts/topics/t/handlers", &pager).await;
+    member.define_log_handler("t", "file", &member.path("alerts")).await;
+    define(&member, "m", r#".warn(lambda: "v" > 50)"#).await;
+    let timeline = "/kapacitor/v1/incident?alert=m/a";
+    member.write("m,host=a v=99").await;
+    member.shows(timeline, "pager sent CRITICAL").await;
+
+    member.send("POST", "/silences", &json!({"task": "m", "end": "2100-01-01T00:00:00Z"})).await;
+    member.write("m,host=a v=60").await;
+    let said = member.shows(timeline, "pager closed its incident").await;
+    assert!(!said.contains("sent WARNING"), "{said}");
+    let said = explains(&member, "task=m/a", "silenced", "a silence blocked").await;
+    assert!(said.to_string().contains("closed its incident"), "{said}");
+}

@@ -25,6 +25,7 @@ use super::{incident, near_silence};
 use crate::App;
 use crate::status::alerts::{AlertSnapshot, Selection};
 use crate::status::history;
+use crate::status::incidents::closing::is_below_match;
 
 /// The history has the time at which an alert was raised, which may be before that of its data.
 pub(super) const CLOCK_MARGIN: Duration = Duration::from_secs(600);
@@ -172,28 +173,26 @@ pub(super) async fn follow(
     let (routes, silences) = inquiry.app.member.look(look).await?;
 
     let is_firing = active.alert.level > Level::Ok;
+    let listed = alerts.matching(|alert| alert.key() == active.alert.key()).first().copied();
+    // Only the topics know when the level last changed.
+    let published = listed.map(|listed| listed.alert).filter(|own| own.level == active.alert.level);
     let mut outcomes = Vec::new();
     for route in &routes {
         let name = route.handler.name();
         let record = deliveries.get(&name);
-        let subject = if AnonymousTopic::is(&name.topic) {
-            name.handler.to_string()
-        } else {
-            format!("{}/{}", name.topic, name.handler)
-        };
+        let subject = subject_of(&name);
         let queued = queued(inquiry.app, &name, record, route.waits.as_ref());
         let failure = queued.clone().or_else(|| failed(&subject, record?));
         let (cause, result) = match queued {
             Some(why) => (Some(Cause::NotDelivered), why),
-            None => outcome(route, record, is_firing),
+            None => outcome(route, record, published.unwrap_or(&active.alert)),
         };
         story.steps.push(Step::new(if is_firing { "handler" } else { "then" }, &subject, result));
         let is_held = route.waits.is_some();
         outcomes.extend(cause.map(|cause| Outcome { cause, is_held, handler: subject, failure }));
     }
 
-    let is_own = |alert: &alert::CurrentAlert| alert.key() == active.alert.key();
-    let author = alerts.matching(is_own).first().and_then(|listed| listed.acknowledged_by);
+    let author = listed.and_then(|listed| listed.acknowledged_by);
     conclude(
         story,
         outcomes.into_iter().max(),
@@ -209,6 +208,15 @@ pub(super) async fn follow(
         story.verdict.details.extend(near_silence::describe(&silences, &events, body.time));
     }
     Ok(())
+}
+
+/// An inline handler is named without its anonymous topic.
+fn subject_of(name: &HandlerName) -> String {
+    if AnonymousTopic::is(&name.topic) {
+        name.handler.to_string()
+    } else {
+        format!("{}/{}", name.topic, name.handler)
+    }
 }
 
 /// Adds the most noteworthy outcome to the verdict. The steps have all the others.
@@ -318,15 +326,22 @@ fn routes(
 fn outcome(
     route: &Route,
     record: Option<&DeliveryRecord>,
-    is_firing: bool,
+    alert: &alert::CurrentAlert,
 ) -> (Option<Cause>, String) {
     let Route { handler, is_matched, mismatch, waits } = route;
+    let is_firing = alert.level > Level::Ok;
     // An attempt to send is a fact, and so comes before what the handler would do now.
     if let Some((cause, mut result)) = record.and_then(attempt) {
+        let has_closed = cause == Cause::Sent
+            && alert.level_since > alert.since
+            && is_below_match(handler, alert);
+        if has_closed {
+            result = format!("closed its incident (it doesn't match {}): {result}", alert.level);
+        }
         if let Some(silenced @ WaitReason::Silenced(_)) = waits {
             result = format!("{result}; now {silenced}");
         }
-        return (Some(cause), result);
+        return ((!has_closed).then_some(cause), result);
     }
 
     let targets = handler.action().targets().join(", ");

@@ -1,5 +1,6 @@
 //! Incidents, with what has happened around them, merged from the histories of all members.
 
+pub(crate) mod closing;
 pub mod inhibited;
 pub mod range;
 pub mod story;

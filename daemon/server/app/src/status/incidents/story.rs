@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use alert::{CurrentAlert, Level};
+use alert::{CurrentAlert, HandlerName, Level};
 use dataplane::cluster::member_handle::Gone;
 use engine::JudgedValues;
 use member::Member;
@@ -13,6 +13,7 @@ use notify::{
 };
 use platform::system::clock;
 
+use super::closing::closings;
 use super::inhibited::InhibitedAlerts;
 use crate::App;
 
@@ -69,6 +70,8 @@ pub struct Present {
     pub acknowledgement: Option<Acknowledgement>,
     /// The handlers with `notify` that have not reported its level yet, and why.
     pub waiting: Vec<(Str, WaitReason)>,
+    /// See [`closings`].
+    pub(super) closings: BTreeSet<(HandlerName, Level)>,
 }
 
 impl Story {
@@ -107,9 +110,9 @@ impl Story {
             Some(found) if topic.is_empty() => found.clone(),
             _ => topic.into(),
         };
-        let (own_topic, key) = (topic.clone(), incident.first().key_in_topic());
-        let mut present =
-            app.member.look(move |member| Present::read(member, &own_topic, &key)).await?;
+        let (own_topic, own_incident) = (topic.clone(), incident.clone());
+        let look = move |member: &Member| Present::read(member, &own_topic, &own_incident);
+        let mut present = app.member.look(look).await?;
         let firing = present.alert.clone().filter(|alert| incident.is_firing_as(alert));
         let is_firing = firing.is_some();
         let is_inhibited =
@@ -226,7 +229,8 @@ fn current_alerts(member: &Member, topic: &str, id: &Str) -> Vec<CurrentAlert> {
 }
 
 impl Present {
-    fn read(member: &Member, topic: &str, key: &Str) -> Self {
+    fn read(member: &Member, topic: &str, incident: &Incident) -> Self {
+        let key = &incident.first().key_in_topic();
         let names = member.handlers_of(topic).map(|handler| handler.name());
         let waiting =
             names.filter_map(|name| Some((name.handler.clone(), member.wait_reason(&name, key)?)));
@@ -240,6 +244,7 @@ impl Present {
             silences: member.silences().cloned().collect(),
             acknowledgement: member.acknowledgements().get(alert::split_key(key).0).cloned(),
             waiting,
+            closings: closings(member, incident),
         }
     }
 

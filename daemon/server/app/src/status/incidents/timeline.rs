@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use alert::{CurrentAlert, Level};
+use alert::{CurrentAlert, HandlerName, Level};
 use client::incident::{EntryKind, IncidentReport, TimelineEntry};
 use model::Time;
 use notify::{
@@ -108,13 +108,13 @@ fn levels(story: &Story) -> Vec<Entry> {
 }
 
 fn messages(story: &Story) -> impl Iterator<Item = Entry> {
-    story.incident.records().iter().flat_map(|record| {
+    story.incident.records().iter().flat_map(move |record| {
         let attempts = record.deliveries.iter().filter(|delivery| is_attempt(delivery));
-        attempts.map(move |attempt| message(record, attempt))
+        attempts.map(move |attempt| message(story, record, attempt))
     })
 }
 
-fn message(record: &AlertRecord, attempt: &DeliveryRecord) -> Entry {
+fn message(story: &Story, record: &AlertRecord, attempt: &DeliveryRecord) -> Entry {
     let DeliveryRecord { topic, handler, at, member, attempts, group, .. } = attempt;
     // The clock of the data may be ahead.
     let entry = |sentence| Entry::new(record.time.max(*at), EntryKind::Notification, sentence);
@@ -123,7 +123,14 @@ fn message(record: &AlertRecord, attempt: &DeliveryRecord) -> Entry {
         return Entry { tone, ..entry(sentence) };
     }
 
-    let mut sentence = Sentence::about(handler).text(format!(" sent {}", record.level));
+    let level = record.level;
+    let name = HandlerName { topic: topic.clone(), handler: handler.clone() };
+    let action = if story.present.closings.contains(&(name, level)) {
+        format!(" closed its incident (it doesn't match {level})")
+    } else {
+        format!(" sent {level}")
+    };
+    let mut sentence = Sentence::about(handler).text(action);
     if let Some(group) = group.clone() {
         let message = Phrase::GroupMessage { topic: topic.clone(), group, at: *at };
         sentence = sentence.text(" in ").with(message);
