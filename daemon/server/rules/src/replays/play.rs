@@ -179,9 +179,13 @@ impl Playback<'_> {
             while !self.executor.agents.iter().all(Agent::has_room) {
                 self.handle_command(POLL)?;
             }
-            next = reader.read(self.executor.job.control).map_err(read_failed)?;
+            let read = reader.read(self.executor.job.control);
+            // The last point counts even if the recording is truncated after it.
+            if !matches!(read, Ok(Some(_))) {
+                self.player.points(&parts, &mut self.executor);
+            }
+            next = read.map_err(read_failed)?;
         }
-        self.player.points(&parts, &mut self.executor);
         let mut deadline = clock::elapsed() + AGENT_TIMEOUT;
         while !self.player.finish(&mut self.executor) {
             if self.handle_command(POLL)? {
