@@ -167,6 +167,9 @@ impl Events {
             handler.outgoing(queued)
         };
         if event.body.level != Level::Ok {
+            if self.has_lost_id(&attempt.handler, queued) {
+                return Err(End::Skipped("its alert has ended".to_owned()));
+            }
             return Ok(event);
         }
 

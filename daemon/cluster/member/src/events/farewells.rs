@@ -43,7 +43,9 @@ impl Farewells {
 /// The earliest time at which a waiting event may be sent, as far as farewells are concerned.
 pub(super) fn not_before(Waiting { event, since }: &Waiting) -> Duration {
     let is_deleted = event.farewell() == Some(Farewell::HandlerDeleted) || is_orphan(event);
-    if is_deleted { *since + GRACE } else { Duration::ZERO }
+    // Another member may still offer the event that makes this farewell unnecessary.
+    let may_be_replaced = event.farewell() == Some(Farewell::Outdated);
+    if is_deleted || may_be_replaced { *since + GRACE } else { Duration::ZERO }
 }
 
 /// True for an event that was waiting when its topic handler was deleted.
@@ -124,6 +126,9 @@ impl Events {
     ) -> Result<Arc<Event>, End> {
         let Attempt { handler: name, event, since, .. } = attempt;
         let skipped = |why: &str| End::Skipped(why.to_owned());
+        if farewell == Farewell::Outdated && !self.is_last_event(name, event) {
+            return Err(skipped("a later event follows"));
+        }
         let is_owed = self.is_owed(name, old, event);
         let limit =
             if is_owed || old.keeps_incidents() { FAREWELL_TIME.to_std() } else { MAX_TIME };

@@ -57,6 +57,35 @@ impl Events {
         (!begins || self.delivery.is_running(&holder, queue.0)).then_some(holder)
     }
 
+    /// True for an event of a former queue that has no end, if another rule's alert has its default
+    /// ID by now. No end could be added, because that would end the other alert.
+    pub(super) fn has_lost_id(&self, name: &HandlerName, event: &Event) -> bool {
+        let Event { topic, body, .. } = event;
+        let is_successor = |state: Arc<Event>| {
+            state.body.level != Level::Ok
+                && state.body.data.task != body.data.task
+                && body.position < state.body.position
+        };
+        let has_end = || {
+            let last = self.dedup.waiting_in(QueueId::new(event, &name.handler)).next_back();
+            last.is_some_and(|last| {
+                last.event.body.level == Level::Ok || last.event.farewell().is_some()
+            })
+        };
+        event.group.is_none()
+            && body.has_default_id()
+            && !self.is_running_anywhere(event)
+            && !has_end()
+            && self.states.last_event(topic, body.key()).is_some_and(is_successor)
+    }
+
+    /// True unless a later event that isn't a farewell waits in the same queue.
+    pub(super) fn is_last_event(&self, name: &HandlerName, event: &Event) -> bool {
+        let mut waiting = self.dedup.waiting_in(QueueId::new(event, &name.handler));
+        let last = waiting.rfind(|pending| pending.event.farewell().is_none());
+        last.is_none_or(|last| last.event.body.position <= event.body.position)
+    }
+
     /// Queues what a receiver needs after an event of a former queue. Call it when the delivery has
     /// ended, and before de-duplication learns of that.
     pub(super) fn repair_after(&mut self, name: &HandlerName, event: &Arc<Event>, end: &End) {
@@ -178,11 +207,12 @@ impl Events {
         let queue = QueueId::new(event, &name.handler);
         let mut waiting = self.dedup.waiting_in(queue);
         let Some(only) = waiting.next().filter(|_| waiting.next().is_none()) else { return false };
-        // A member that returns can have an event that has expired on the others, along with its end.
+        // A member that returns can have an event that has expired on the others, along with its
+        // end, and can offer it to them.
         let may_have_expired = || {
-            self.delivery_timeout <= self.age_of(event)
-                && (self.dedup.is_uncertain(queue)
-                    || self.states.topics().was_collected(topic, body.key()))
+            self.dedup.is_uncertain(queue)
+                || (self.delivery_timeout <= self.age_of(event)
+                    && self.states.topics().was_collected(topic, body.key()))
         };
         let has_waited = only.since + DELAY <= self.now.elapsed || may_have_expired();
         let is_outdated = |state: Arc<Event>| {

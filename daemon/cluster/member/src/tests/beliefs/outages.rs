@@ -250,6 +250,25 @@ fn an_incident_whose_end_was_left_to_another_queue_is_closed_after_a_long_outage
 }
 
 #[test]
+fn a_member_that_returns_with_a_recent_event_of_an_expired_alert_ends_it() {
+    for away in 0..3 {
+        let mut run = Run::new(3);
+        run.behave("plain", Refuses);
+        run.raise("a", Warning);
+        run.world.run(TIMEOUT + 2 * MINUTE);
+        run.raise("a", Critical);
+        run.world.run(MINUTE);
+        run.take(Step::Kill(away));
+        run.raise("a", Level::Ok);
+        run.world.run(2 * MINUTE);
+        run.behave("plain", Accepts);
+        run.take(Step::Start(away));
+        run.world.run(2 * MINUTE);
+        assert_eq!(run.receivers.borrow()["plain"].belief(), BTreeMap::new(), "{away}");
+    }
+}
+
+#[test]
 fn a_fallback_takes_over_as_soon_as_an_alert_is_refused() {
     let mut run = Run::new(3);
     let route = alert::HandlerMatch::Matchers(vec!["level=CRITICAL".to_owned()]);
