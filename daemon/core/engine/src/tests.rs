@@ -14,6 +14,7 @@ mod edited_filters;
 mod edits;
 mod expiry;
 mod explain;
+mod fast_clocks;
 mod fleet;
 mod flow;
 mod forget;

@@ -6,12 +6,14 @@
 //! cluster, windows are aligned even without `align`, so that all members emit at the same times.
 //!
 //! If a group's next point doesn't come, the frontier may close its window: see [`silence`].
+//! If its host's clock is far ahead, its window follows that clock: see [`clocks`].
 //!
 //! A point that comes too late for a batch counts only in the later batches that cover its time.
 //!
 //! A window is *filling* until it has emitted a batch whose whole period it has seen.
 
 mod buffer;
+mod clocks;
 mod silence;
 
 use std::ops::Range;
@@ -20,6 +22,7 @@ use model::{BatchPoint, Duration, Fields, Group, Str, Time};
 use tick::Signature;
 
 use self::buffer::{Columns, Emission, Held, WholePoints};
+pub(crate) use self::clocks::Clocks;
 pub(crate) use self::silence::Watches;
 use super::{
     COUNTS, Edge, NodeDefinition, NodeKind, Property, Provides, RunningNode, StartContext, ensure,
@@ -34,7 +37,7 @@ use crate::order::Timing;
 use crate::plan::{Lookback, Ordering, WindowSilence};
 use crate::snapshot::codec::codec;
 use crate::snapshot::{Resumption, SnapshotOrigin, saves};
-use crate::task::{GroupState, StateVisitor};
+use crate::task::{DropReason, GroupState, StateVisitor};
 
 /// A point that is older than this is part of an import, whose times say nothing about the clock.
 const MAX_LIVE_AGE: Duration = Duration::from_secs(300);
@@ -130,10 +133,15 @@ impl Window {
         let readings = start.readings.to_vec();
         if self.period.0 != 0 {
             let window = Self { align: self.align || start.settings.align_windows, ..*self };
-            let silence = start.plan.window_silence(start.name).filter(|_| start.lateness().0 > 0);
-            let node =
-                TimeWindow::<H> { window, readings, has_run, silence, ..TimeWindow::default() };
-            return Ok(Box::new(node));
+            let has_lateness = start.lateness().0 > 0;
+            return Ok(Box::new(TimeWindow::<H> {
+                window,
+                readings,
+                has_run,
+                silence: start.plan.window_silence(start.name).filter(|_| has_lateness),
+                follows_clocks: has_lateness && !start.plan.regroups_after(start.name),
+                ..TimeWindow::default()
+            }));
         }
         let count = self.period_count;
         ensure(
@@ -196,6 +204,10 @@ struct TimeWindow<H> {
     /// `None` if only points and barriers close windows.
     silence: Option<WindowSilence>,
     watches: Watches,
+    /// False if all points from the far future are dropped. They would upset a later node that
+    /// combines groups.
+    follows_clocks: bool,
+    clocks: Clocks,
 }
 
 #[derive(Clone)]
@@ -217,7 +229,7 @@ impl<H: Held> TimeWindow<H> {
         point: Option<PointView<'_>>,
         out: &mut Out<'_>,
     ) -> bool {
-        if self.origin.is_none() && !out.is_partial() && point.is_some() {
+        if self.origin.is_none() && !out.is_partial() && point.is_some() && !out.is_ahead(time) {
             // Other writers may have sent newer points than this one before the task began.
             let is_live = out.is_ordered() && out.now().since(time) <= MAX_LIVE_AGE;
             self.origin = Some(if self.has_run && is_live { time.max(out.now()) } else { time });
@@ -235,8 +247,16 @@ impl<H: Held> TimeWindow<H> {
             }
         };
         let buffer = self.groups.entry(group, &mut empty);
-        if point.is_some() && out.is_ahead(buffer.next.minus(window.period).minus(window.every)) {
-            // The clock was ahead, and has been set back.
+        if let Some(point) = point
+            && out.is_ahead(buffer.next.minus(window.period).minus(window.every))
+            && !out.is_ahead(time)
+        {
+            // The member's or the host's clock was ahead, and has been set back.
+            if !self.clocks.correct(group, time, out) {
+                out.count_dropped(DropReason::Repeated, point);
+                return false;
+            }
+            self.late.remove(group);
             *buffer = empty();
         }
         let Buffer { name, next, points } = buffer;
@@ -270,11 +290,17 @@ impl<H: Held> TimeWindow<H> {
         if let Some(late) = self.late.remove(group) {
             points.add_late(&late, group, readings);
         }
+        if points.count() > 0 {
+            self.clocks.confirm(group);
+        }
         let has_interval = window.every.0 > 0;
         let tmax = if has_interval { *next } else { time };
         let start = tmax.minus(window.period);
-        let is_full = self.is_full || self.origin.is_some_and(|origin| origin <= start);
-        let filling = Filling { is_partial: !is_full, has_run: self.has_run };
+        let own_filling = self.clocks.filling(group, start);
+        let is_full = self.is_full
+            || (own_filling.is_none() && self.origin.is_some_and(|origin| origin <= start));
+        let filling =
+            own_filling.unwrap_or(Filling { is_partial: !is_full, has_run: self.has_run });
         *next = if has_interval { window.next_emission(time) } else { time };
         let next_start = next.minus(window.period);
         let mut emit = |points: &mut H, out: &mut Out<'_>| {
@@ -291,7 +317,7 @@ impl<H: Held> TimeWindow<H> {
             emit(points, out);
             return true;
         }
-        if is_full || !out.skips_partial_windows() {
+        if !filling.is_partial || !out.skips_partial_windows() {
             points.drop_oldest(points.count_old(|time| time < start));
             // Before a crash, this window may already have been emitted, with more points.
             if !self.lost.contains(&tmax) && !is_closed {
@@ -304,14 +330,19 @@ impl<H: Held> TimeWindow<H> {
 }
 
 impl<H: Held> RunningNode for TimeWindow<H> {
-    saves!(groups, late, origin, is_full, has_run, watches);
+    saves!(groups, late, origin, is_full, has_run, watches, clocks);
 
     fn resume(&mut self, resumption: &Resumption<'_>) {
         if resumption.origin == SnapshotOrigin::Crash {
             self.lost = resumption.taken..resumption.now;
         }
-        if resumption.origin != SnapshotOrigin::Stall && resumption.downtime() >= self.window.period
-        {
+        if resumption.origin == SnapshotOrigin::Stall {
+            return;
+        }
+        if resumption.distorts(self.window.period) {
+            self.clocks.miss_points_until(resumption.now);
+        }
+        if resumption.downtime() >= self.window.period {
             self.origin = None;
             self.is_full = false;
             self.has_run = true;
@@ -334,7 +365,7 @@ impl<H: Held> RunningNode for TimeWindow<H> {
 
     fn point(&mut self, grouped: &GroupedPoint, out: &mut Out<'_>) {
         let point = grouped.view();
-        if out.is_ahead(point.time) {
+        if out.is_ahead(point.time) && !self.follow_clock(point.group, point.time, out) {
             out.report_ahead(point.name, point.tags, point.time);
             return;
         }
@@ -362,6 +393,7 @@ impl<H: Held> RunningNode for TimeWindow<H> {
     fn rewind(&mut self, group: &Group, by: Duration) {
         self.late.remove(group);
         self.watches.rewind(group, by);
+        self.clocks.remove(group);
         if let Some(Buffer { next, points, .. }) = self.groups.get_mut(group) {
             points.rewind(by);
             *next = next.minus(by);
@@ -374,6 +406,7 @@ impl<H: Held> RunningNode for TimeWindow<H> {
     fn delete_group(&mut self, group: &Group, out: &mut Out<'_>) {
         self.late.remove(group);
         self.unwatch(group, out);
+        self.clocks.remove(group);
         self.groups.delete(group, out);
     }
 

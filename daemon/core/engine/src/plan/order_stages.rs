@@ -44,6 +44,7 @@ struct Branch {
     has_state: bool,
     alerts: bool,
     writes: bool,
+    regroups: bool,
     /// The branch has a total that never ends, and that one repeated point would spoil for good.
     has_total: bool,
 }
@@ -89,6 +90,11 @@ impl Plan {
         children.filter(|id| !branches[*id].has_state).collect()
     }
 
+    /// True if a node after the one with this name moves data to other groups.
+    pub(crate) fn regroups_after(&self, name: &str) -> bool {
+        self.node_named(name).is_some_and(|node| self.branches()[node.id].regroups)
+    }
+
     fn ordering(&self, node: &PlannedNode, branch: Branch) -> Ordering {
         let gets_batches = node.parents().iter().any(|id| self.nodes[*id].provides == Edge::Batch);
         match node.definition.ordering() {
@@ -116,12 +122,14 @@ impl Plan {
                     || !matches!(ordering, Ordering::Ignores | Ordering::Regroups),
                 alerts: matches!(node.kind.label, "alert" | "k8s_autoscale"),
                 writes: matches!(node.kind.label, "influxdb_out" | "kapacitor_loopback"),
+                regroups: ordering == Ordering::Regroups,
                 has_total: node.kind.label == "cumulativeSum" && node.provides == Edge::Stream,
             };
             for child in node.children.iter().map(|link| branches[link.node]) {
                 branch.has_state |= child.has_state;
                 branch.alerts |= child.alerts;
                 branch.writes |= child.writes;
+                branch.regroups |= child.regroups;
                 branch.has_total |= child.has_total;
             }
             branches[node.id] = branch;

@@ -13,17 +13,17 @@ use serde_json::Value as Json;
 use super::{Bench, ordered_settings};
 use crate::{Settings, SnapshotOrigin, World};
 
-const START: Time = Time(1_800_000_000_000_000_000);
-const BY_HOST: &str = "stream|from().groupBy('host')";
-const ALL: &str = "stream|from()";
+pub(super) const START: Time = Time(1_800_000_000_000_000_000);
+pub(super) const BY_HOST: &str = "stream|from().groupBy('host')";
+pub(super) const ALL: &str = "stream|from()";
 const THRESHOLD: &str = r#"|alert().crit(lambda: "v" > 4).stateChangesOnly()"#;
-const SUM: &str = "|window().period(20s).every(20s).align()|sum('v')";
+pub(super) const SUM: &str = "|window().period(20s).every(20s).align()|sum('v')";
 
-fn at(second: i64) -> Time {
+pub(super) fn at(second: i64) -> Time {
     START.plus(Duration::from_secs(second))
 }
 
-fn line(point: &str) -> String {
+pub(super) fn line(point: &str) -> String {
     let (host, rest) = point.split_once('=').expect(point);
     let (value, time) = rest.split_once('@').expect(point);
     let tags = host.replace('/', ",part=");
@@ -31,7 +31,7 @@ fn line(point: &str) -> String {
 }
 
 /// A write every 10 s of these points, from a clock that is so far ahead.
-fn steady(points: &str, seconds: Range<i64>, ahead: i64) -> String {
+pub(super) fn steady(points: &str, seconds: Range<i64>, ahead: i64) -> String {
     let write = |second| {
         let timed = points.split(' ').map(|point| format!(" {point}@{}", second + ahead));
         format!("{second}:{};", timed.collect::<String>())
@@ -40,7 +40,7 @@ fn steady(points: &str, seconds: Range<i64>, ahead: i64) -> String {
 }
 
 /// Returns the results, followed by the counts of dropped points.
-fn play_with(settings: &Settings, script: &str, writes: &str) -> (String, Bench) {
+pub(super) fn play_with(settings: &Settings, script: &str, writes: &str) -> (String, Bench) {
     let mut bench = Bench::start(&format!("{script}|httpPost('x/o')"), settings).expect(script);
     let writes = writes.split(';').filter_map(|write| write.trim().split_once(':'));
     let writes: Vec<(i64, &str)> =
@@ -69,7 +69,7 @@ fn describe(body: &str, now: i64) -> String {
     format!("{}@{time}{delay}", row[1])
 }
 
-fn play(script: &str, writes: &str) -> String {
+pub(super) fn play(script: &str, writes: &str) -> String {
     play_with(&ordered_settings(), script, writes).0
 }
 

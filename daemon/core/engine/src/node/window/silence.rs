@@ -176,12 +176,16 @@ impl<H: Held> TimeWindow<H> {
             watch.emptied.get_or_insert(tmax);
         }
 
-        let is_full = self.is_full || self.origin.is_some_and(|origin| origin <= start);
-        if (!is_full && out.skips_partial_windows()) || (is_open && self.lost.contains(&tmax)) {
+        let own_filling = self.clocks.filling(group, start);
+        let is_full = self.is_full
+            || (own_filling.is_none() && self.origin.is_some_and(|origin| origin <= start));
+        let filling =
+            own_filling.unwrap_or(Filling { is_partial: !is_full, has_run: self.has_run });
+        let is_skipped = filling.is_partial && out.skips_partial_windows();
+        if is_skipped || (is_open && self.lost.contains(&tmax)) {
             return;
         }
         self.is_full = is_full;
-        let filling = Filling { is_partial: !is_full, has_run: self.has_run };
         let emission = Emission { name: &buffer.name, group, tmax, filling, is_last: true };
         if is_open && !is_empty {
             points.emit(emission, readings, out);
