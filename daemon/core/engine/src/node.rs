@@ -65,6 +65,7 @@ use crate::effect::Answer;
 use crate::graph::Out;
 use crate::group::Grouping;
 use crate::message::GroupedPoint;
+use crate::plan::total_input::Changes;
 use crate::plan::{Lookback, Ordering};
 use crate::size::Measurement;
 use crate::snapshot::codec::{Decoded, Decoder};
@@ -238,6 +239,11 @@ pub(crate) trait NodeDefinition: Any + Send + Sync {
     /// If the node replaces a field with its result: the name of the field, and the name of the
     /// result. `label` is [`NodeKind::label`].
     fn renames(&self, _label: &str) -> Option<(Str, Str)> {
+        None
+    }
+
+    /// What the node does to the fields and tags of each point, if it leaves all else alone.
+    fn changes(&self) -> Option<Changes> {
         None
     }
 

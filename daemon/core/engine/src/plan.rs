@@ -15,6 +15,7 @@ mod order_stages;
 mod series_of_id;
 mod silence;
 mod tags;
+pub(crate) mod total_input;
 
 use std::any::Any;
 use std::collections::BTreeMap;

@@ -155,6 +155,8 @@ pub struct Task {
     finishing: Option<usize>,
     /// The task stops because of [`Task::suspend`].
     is_suspending: bool,
+    /// False if the lateness is zero. That of a batch task is `[task] lateness`.
+    has_lateness: bool,
 }
 
 impl Task {
@@ -200,6 +202,7 @@ impl Task {
             input_since: BTreeMap::new(),
             finishing: None,
             is_suspending: false,
+            has_lateness: plan.own_lateness().unwrap_or(settings.lateness).0 > 0,
         })
     }
 

@@ -11,6 +11,7 @@ mod clock;
 mod columns;
 mod data_flow;
 mod edited_filters;
+mod edited_totals;
 mod edits;
 mod expiry;
 mod explain;

@@ -10,6 +10,8 @@ use tick::{ArgType, Signature, Value as Argument};
 use super::{Args, NodeDefinition, NodeKind, Property, RunningNode, StartContext};
 use crate::graph::Out;
 use crate::message::{GroupedPoint, PointView, extend_points};
+use crate::plan::fingerprint::{hash, hash_value};
+use crate::plan::total_input::{Change, Changes};
 
 pub(super) static KIND: NodeKind = NodeKind {
     properties: &PROPERTIES,
@@ -61,6 +63,18 @@ impl Defaults {
 impl NodeDefinition for Defaults {
     fn validate(&self) -> Result<(), String> {
         self.fields().map(drop)
+    }
+
+    fn changes(&self) -> Option<Changes> {
+        let change = |name: &Str, is_tag, fingerprint| Change {
+            name: name.clone(),
+            is_tag,
+            fingerprint,
+            reads: Vec::new(),
+        };
+        let fields = self.fields.iter().map(|(name, value)| change(name, false, hash_value(value)));
+        let tags = self.tags.iter().map(|(name, text)| change(name, true, hash(text)));
+        Some(Changes { each: fields.chain(tags).collect(), ..Changes::default() })
     }
 
     fn start(&self, _: &StartContext<'_>) -> Result<Box<dyn RunningNode>, String> {

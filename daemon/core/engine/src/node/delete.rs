@@ -1,6 +1,8 @@
 //! `delete`: removes fields and tags. Removing a dimension moves points to the group without it. A
 //! point may end up without fields.
 
+use std::collections::BTreeSet;
+
 use model::{Batch, BatchPoint, Group, Str, Time};
 use tick::{ArgType, Signature};
 
@@ -9,6 +11,7 @@ use crate::graph::Out;
 use crate::group::Groups;
 use crate::message::{GroupedPoint, PointView, map_points};
 use crate::plan::Ordering;
+use crate::plan::total_input::{Change, Changes};
 use crate::snapshot::saves;
 
 pub(super) static KIND: NodeKind = NodeKind {
@@ -32,6 +35,14 @@ struct Delete {
 impl NodeDefinition for Delete {
     fn ordering(&self) -> Ordering {
         if self.tags.is_empty() { Ordering::Ignores } else { Ordering::Regroups }
+    }
+
+    fn changes(&self) -> Option<Changes> {
+        let change = |name: Str| Change { name, is_tag: false, fingerprint: 0, reads: Vec::new() };
+        let names: BTreeSet<Str> = self.fields.iter().cloned().collect();
+        let each = names.into_iter().map(change).collect();
+        // Removing a tag can merge groups.
+        self.tags.is_empty().then(|| Changes { each, ..Changes::default() })
     }
 
     fn start(&self, _: &StartContext<'_>) -> Result<Box<dyn RunningNode>, String> {

@@ -15,7 +15,9 @@ use super::{
 use crate::graph::Out;
 use crate::lambda::{EvalError, Expected, Expression, FunctionState, LValue};
 use crate::message::PointView;
+use crate::plan::fingerprint::{hash, hash_expression};
 use crate::plan::needed_names::needed_by;
+use crate::plan::total_input::{Change, Changes, references};
 
 pub(super) static KIND: NodeKind = NodeKind {
     properties: &PROPERTIES,
@@ -42,6 +44,29 @@ impl NodeDefinition for Eval {
         let mut names = needed_by(&self.lambdas);
         names.retain(|name| !self.names.contains(name));
         names
+    }
+
+    fn changes(&self) -> Option<Changes> {
+        let mut each: Vec<Change> = Vec::with_capacity(self.names.len());
+        for (lambda, name) in self.lambdas.iter().zip(&self.names).rev() {
+            let read_later = each.iter().any(|later| later.reads.contains(name));
+            each.push(Change {
+                name: name.clone(),
+                is_tag: self.tags.contains(name),
+                fingerprint: hash((hash_expression(&lambda.expr), read_later)),
+                reads: references(&lambda.expr).collect(),
+            });
+        }
+        each.reverse();
+
+        let listed = self.keep.iter().flatten().filter(|name| !self.names.contains(name));
+        let needed = self.needed_names().into_iter().chain(listed.cloned()).collect();
+        let kept = match self.keep.as_deref() {
+            None => Some(self.names.clone()),
+            Some([]) => None,
+            Some(names) => Some(names.to_vec()),
+        };
+        Some(Changes { each, kept, needed })
     }
 
     fn validate(&self) -> Result<(), String> {

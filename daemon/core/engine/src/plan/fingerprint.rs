@@ -19,8 +19,8 @@ use crate::node::query::QueryDefinition;
 /// keeps them.
 #[derive(Clone, Copy, Default)]
 pub(crate) struct Calls {
-    all: u32,
-    /// The hash of an alert's calls of `info`, `warn` and `crit`.
+    pub(super) all: u32,
+    /// The hash of the calls of `info`, `warn`, `crit` and `where`.
     conditions: u32,
     /// The hash of the tags in the node's `groupBy`, if it has one.
     pub(super) grouping: Option<u32>,
@@ -44,13 +44,30 @@ impl Calls {
                 group_by(tags.map(hash_value).fold(0, u64::wrapping_add) as u32);
             }
             "groupByMeasurement" | "byMeasurement" => group_by(1),
-            "info" | "warn" | "crit" => self.conditions = self.conditions.wrapping_add(call),
+            "info" | "warn" | "crit" | "where" => {
+                self.conditions = self.conditions.wrapping_add(call)
+            }
             "tag" | "tags" | "idTag" | "levelTag" => self.sets_tags = true,
             "exclude" => group_by(call),
             "measurement" | "streamName" | "rename" => self.measurement = Some(call),
             _ => {}
         }
     }
+
+    pub(super) fn without_conditions(&self) -> u32 {
+        self.all.wrapping_sub(self.conditions)
+    }
+}
+
+/// The nodes that take over their state after an edit. Each variant includes the earlier ones.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Continued {
+    /// The alerts that raise the same IDs. No other node can if the plans read different databases.
+    Alerts,
+    /// The nodes that compute the same, as do all nodes before them.
+    SameNodes,
+    /// The running totals whose [input](super::total_input) is the same.
+    Totals,
 }
 
 #[derive(Clone, Copy, Default)]
@@ -59,6 +76,8 @@ struct Fingerprints {
     state: u64,
     /// Equal for nodes that emit the same.
     output: u64,
+    /// Like `output`, but differs after any edit before a running total.
+    exact: u64,
     /// Equal for nodes behind the same sources and filters.
     selection: u64,
     grouping: u32,
@@ -66,7 +85,8 @@ struct Fingerprints {
 }
 
 impl Fingerprints {
-    fn new(node: &PlannedNode, inputs: &[Self]) -> Self {
+    /// `total_input` is set for a running total.
+    fn new(node: &PlannedNode, inputs: &[Self], total_input: Option<u64>) -> Self {
         let label = node.kind.label;
         let first = inputs.first().copied().unwrap_or_default();
         // An alert only passes data on, so its conditions and handlers do not count. Nor does the
@@ -80,16 +100,24 @@ impl Fingerprints {
             hash((label, own, inputs.iter().map(part).collect::<Vec<_>>()))
         };
         let grouping = node.calls.grouping.unwrap_or(first.grouping);
-        let state = match label {
-            // The counts by which a `deadman` knows its hosts depend only on which points there
-            // are.
-            "stats" => hash((first.selection, grouping)),
-            _ => chain(own, |input| input.output),
+        let computed = chain(own, |input| input.output);
+        let exact = chain(own, |input| input.exact);
+        let total = total_input.map(|input| hash((label, own, input)));
+        // The counts by which a `deadman` knows its hosts depend only on which points there are.
+        let counted = hash((first.selection, grouping));
+        let (state, output, exact) = match label {
+            "stats" => (counted, counted, counted),
+            // An `httpOut` would go on serving the groups that a new filter excludes.
+            "log" | "http_out" => (exact, first.output, first.exact),
+            // It emits nothing but its total.
+            "cumulativeSum" => (total.unwrap_or(computed), total.unwrap_or(computed), exact),
+            _ => (total.unwrap_or(computed), computed, exact),
         };
         let queried = node.get::<QueryDefinition>().map(|query| hash(query.measurements()) as u32);
         Self {
             state,
-            output: if matches!(label, "log" | "http_out") { first.output } else { state },
+            output,
+            exact,
             selection: match label {
                 "from" | "query" | "where" | "join" | "union" => {
                     chain(own, |input| input.selection)
@@ -103,22 +131,23 @@ impl Fingerprints {
 }
 
 impl Plan {
-    fn fingerprints(&self) -> Vec<Fingerprints> {
+    fn fingerprints(&self, continued: Continued) -> Vec<Fingerprints> {
         let mut all: Vec<Fingerprints> = Vec::with_capacity(self.nodes.len());
         for node in &*self.nodes {
             let inputs: Vec<_> = node.inputs.iter().map(|id| all[*id]).collect();
-            all.push(Fingerprints::new(node, &inputs));
+            let total_input = match continued {
+                Continued::Totals => self.total_input(node, |id| all[id].output),
+                Continued::Alerts | Continued::SameNodes => None,
+            };
+            all.push(Fingerprints::new(node, &inputs, total_input));
         }
         all
     }
 
     /// For each node, the node of the `old` plan whose state it takes over.
-    ///
-    /// An alert continues one that raises the same alert ids. Any other node continues one that
-    /// computes the same, which requires that both plans read the same databases.
-    pub(crate) fn predecessors(&self, old: &Self, is_same_input: bool) -> Vec<Option<usize>> {
-        let new_keys = self.keys(is_same_input);
-        let old_keys = old.keys(is_same_input);
+    pub(crate) fn predecessors(&self, old: &Self, continued: Continued) -> Vec<Option<usize>> {
+        let new_keys = self.keys(continued);
+        let old_keys = old.keys(continued);
         let mut pairs = Vec::new();
         for (id, new) in new_keys.iter().enumerate() {
             let fitting = old_keys.iter().enumerate().filter_map(|(old_id, old)| {
@@ -138,11 +167,11 @@ impl Plan {
         found
     }
 
-    fn keys(&self, is_same_input: bool) -> Vec<Option<Key>> {
+    fn keys(&self, continued: Continued) -> Vec<Option<Key>> {
         let key = |(node, fingerprints): (&PlannedNode, Fingerprints)| {
             let Some(alert) = node.get::<Alert>() else {
-                return is_same_input
-                    .then_some(Key { identity: fingerprints.state, traits: [0; 5] });
+                let key = Key { identity: fingerprints.state, traits: [fingerprints.exact; 5] };
+                return (continued != Continued::Alerts).then_some(key);
             };
             let measurement = alert.id_has_measurement().then_some(fingerprints.measurement);
             let handlers =
@@ -158,17 +187,17 @@ impl Plan {
                         alert.judged_fields(),
                         alert.is_deadman().then_some(fingerprints.measurement),
                     )),
-                    fingerprints.state,
+                    fingerprints.exact,
                     all.into(),
                 ],
             })
         };
-        self.nodes.iter().zip(self.fingerprints()).map(key).collect()
+        self.nodes.iter().zip(self.fingerprints(continued)).map(key).collect()
     }
 
     /// Each alert node of the `old` plan, with the node that raises its alerts from now on.
     pub fn alert_successors(&self, old: &Self) -> Vec<(AlertOutline, Option<AlertOutline>)> {
-        let predecessors = self.predecessors(old, false);
+        let predecessors = self.predecessors(old, Continued::Alerts);
         let outline =
             |node: &PlannedNode| Some(node.get::<Alert>()?.outline(Str::clone(&node.name)));
         let pair = |node: &PlannedNode| {
@@ -183,7 +212,7 @@ impl Plan {
 struct Key {
     /// A node can only continue one with the same identity.
     identity: u64,
-    /// Hashes that decide between several alerts of a script that have the same ids. The most
+    /// Hashes that decide between several nodes of a script that have the same identity. The most
     /// telling one comes first.
     traits: [u64; 5],
 }
@@ -197,14 +226,14 @@ impl Key {
     }
 }
 
-fn hash(value: impl Hash) -> u64 {
+pub(crate) fn hash(value: impl Hash) -> u64 {
     let mut hasher = FxHasher::default();
     value.hash(&mut hasher);
     // Fingerprints are added up, so they have to be mixed well.
     xxhash_rust::xxh3::xxh3_64(&hasher.finish().to_le_bytes())
 }
 
-fn hash_value(value: &Value) -> u64 {
+pub(crate) fn hash_value(value: &Value) -> u64 {
     match value {
         Value::Lambda(lambda) => hash_expression(&lambda.expr),
         Value::Regex(pattern) => hash(pattern.source()),
@@ -215,7 +244,7 @@ fn hash_value(value: &Value) -> u64 {
     }
 }
 
-pub(super) fn hash_expression(expr: &Expr) -> u64 {
+pub(crate) fn hash_expression(expr: &Expr) -> u64 {
     let part = |expr: &Expr| {
         let content = match &expr.kind {
             ExprKind::Lambda(_) => return None,

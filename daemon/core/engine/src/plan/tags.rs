@@ -7,7 +7,7 @@ use tick::ast::{BinaryOp, Expr, ExprKind};
 use tick::lambda::{Compiled, Env, Expected, FunctionState, PointScope};
 use tick::limit::Work;
 
-use super::fingerprint::hash_expression;
+use super::fingerprint::{Continued, hash_expression};
 use super::{Plan, PlannedNode};
 use crate::group::Grouping;
 use crate::node::Edge;
@@ -42,7 +42,7 @@ const KEEP_TAGS: [&str; 21] = [
 ];
 
 /// The functions whose results do not follow from the tags of one point.
-const UNPREDICTABLE: [&str; 6] = ["count", "now", "rand", "rate", "sigma", "spread"];
+pub(super) const UNPREDICTABLE: [&str; 6] = ["count", "now", "rand", "rate", "sigma", "spread"];
 
 /// The id of a node, and those of all nodes whose output it derives from.
 pub(crate) fn lineage(nodes: &[PlannedNode], id: usize) -> BTreeSet<usize> {
@@ -153,7 +153,7 @@ impl Plan {
         &self,
         old: &Self,
     ) -> impl Fn(&str, &Tags) -> bool + Send + Sync + use<> {
-        let predecessors = self.predecessors(old, false);
+        let predecessors = self.predecessors(old, Continued::Alerts);
         let new = self.clone();
         let old = old.clone();
         move |node, tags| {
@@ -176,7 +176,7 @@ impl Plan {
         old: &Self,
     ) -> impl Fn(&str, &Tags) -> bool + Send + Sync + use<> {
         let mut changes = BTreeMap::new();
-        for (id, old_id) in self.predecessors(old, false).into_iter().enumerate() {
+        for (id, old_id) in self.predecessors(old, Continued::Alerts).into_iter().enumerate() {
             let Some(old_id) = old_id else { continue };
             changes.insert(
                 old.nodes[old_id].name.clone(),

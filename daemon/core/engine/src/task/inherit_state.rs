@@ -8,6 +8,7 @@ use super::Task;
 use crate::graph::{Sending, Slot};
 use crate::node::alert::{Alert, AlertNode};
 use crate::plan::Lookback;
+use crate::plan::fingerprint::Continued;
 use crate::snapshot::{InputState, Resumption, Snapshot, SnapshotOrigin, SnapshotTimes};
 use crate::split_points::SplitPoints;
 use crate::{World, snapshot};
@@ -16,11 +17,17 @@ impl Task {
     /// Gives a task that has just started the state of those nodes of an `old` version that it
     /// continues.
     ///
-    /// A node continues another if it and all nodes before it compute the same. An alert keeps its
-    /// levels as long as it has the same ids.
+    /// A node continues another if it and all nodes before it compute the same. A running total needs
+    /// only the same input, and an alert keeps its levels as long as it has the same ids.
     pub fn inherit(&mut self, old: &Self, now: Time) {
-        let is_same_input = self.dbrps == old.dbrps;
-        let predecessors = self.plan.predecessors(&old.plan, is_same_input);
+        let continued = if self.dbrps != old.dbrps {
+            Continued::Alerts
+        } else if self.has_lateness && self.graph.context.frontier.is_shared() {
+            Continued::Totals
+        } else {
+            Continued::SameNodes
+        };
+        let predecessors = self.plan.predecessors(&old.plan, continued);
         let pairs = || predecessors.iter().enumerate().filter_map(|(id, old)| Some((id, (*old)?)));
 
         // Nodes can exchange their state only in its encoded form.
