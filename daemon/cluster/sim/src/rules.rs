@@ -24,8 +24,8 @@ pub(crate) const DELETED_TOPIC: &str = "gone";
 /// No event depends on points that are more than this older than itself.
 pub(crate) const MEMORY: Duration = Duration::from_secs(20);
 
-/// A point that a node misses, or gets twice or out of order, gives wrong levels. A window that is
-/// not full gives a false alert. The totals never forget, so they show if a state includes each
+/// A point that a node misses, or gets twice or out of order, gives wrong levels. A window that
+/// lacks points gives a false alert. The totals never forget, so they show if a state includes each
 /// point exactly once. `truth.rs` computes the same rules.
 const SCRIPT: &str = r#"
 var id = '{{ .TaskName }}-{{ index .Tags "host" }}'

@@ -13,7 +13,7 @@ use crate::machine::true_time;
 use crate::observed::EventName;
 use crate::rules::{DELETED_TOPIC, EDITED_TOPIC, RACK_TOPIC};
 
-/// The number of samples of a host in a full window.
+/// The number of samples of a host in a full window. The rules for sums wait for one.
 const WINDOW: usize = 3;
 
 /// The truth about one task.
@@ -89,7 +89,7 @@ impl Truth {
             self.set_level(&topic, &subject, busy == 3);
         }
         self.set_level("disk", &subject, step > 15);
-        self.set_level(EDITED_TOPIC, &subject, index > 0 && requests < 30);
+        self.set_level(EDITED_TOPIC, &subject, index >= WINDOW && requests < 30);
         self.set_level("errors", &subject, last.errors > 0);
         self.set_level(DELETED_TOPIC, &subject, last.errors > 0);
         // These two rules also repeat a level.
@@ -113,7 +113,7 @@ impl Truth {
         let id = format!("{}-r{rack}", self.task).into();
         let due = now.max(first + engine::DEFAULT_LATENESS.to_std());
         let subject = Subject { id, time: self.hosts[host].newest, due };
-        self.set_level(RACK_TOPIC, &subject, end > 0 && watts != 1500);
+        self.set_level(RACK_TOPIC, &subject, end >= WINDOW && watts != 1500);
     }
 
     fn set_level(&mut self, topic: &str, subject: &Subject, is_critical: bool) {

@@ -91,6 +91,8 @@ pub(crate) enum Doubt {
 pub(crate) struct Filling {
     /// See [`Out::is_partial`].
     pub(crate) is_partial: bool,
+    /// See [`Out::is_short`].
+    pub(crate) is_short: bool,
     /// The value of [`crate::Settings::has_run`] when the window began to fill. Only a new task
     /// judges a partial batch, as in the original.
     pub(crate) has_run: bool,
@@ -140,6 +142,8 @@ pub(crate) struct Context {
     pub(crate) watches_rejections: bool,
     /// The current message derives from rows that a query filled in.
     filled: bool,
+    /// See [`Out::is_short`].
+    is_short: bool,
     /// Set if only some nodes get the current message.
     limited: Option<Limited>,
     /// The input on which the current message arrives.

@@ -7,6 +7,7 @@ mod default_ids;
 mod defects;
 mod expiry;
 pub(crate) mod fingerprint;
+mod first_window;
 mod lookback;
 mod missing_barrier;
 mod mistakes;

@@ -16,6 +16,7 @@ mod edits;
 mod expiry;
 mod explain;
 mod fast_clocks;
+mod first_windows;
 mod fleet;
 mod flow;
 mod forget;

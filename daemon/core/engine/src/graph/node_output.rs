@@ -66,11 +66,13 @@ impl Out<'_> {
     }
 
     fn in_window(&mut self, filling: Filling, emit: impl FnOnce(&mut Self)) {
-        let Filling { is_partial, has_run } = filling;
+        let Filling { is_partial, is_short, has_run } = filling;
         let is_doubtful = is_partial && (has_run || self.sending() == Sending::Nothing);
         let was_partial = self.context.marks.is_partial;
         self.context.marks.is_partial |= is_partial;
+        let was_short = std::mem::replace(&mut self.context.is_short, is_short);
         self.with_doubt(if is_doubtful { Doubt::Incomplete } else { Doubt::None }, emit);
+        self.context.is_short = was_short;
         self.context.marks.is_partial = was_partial;
     }
 
@@ -373,5 +375,12 @@ impl Out<'_> {
     /// period.
     pub(crate) fn is_partial(&self) -> bool {
         self.context.marks.is_partial
+    }
+
+    /// True while the nearest window before this node is emitting a batch of a new task that starts
+    /// before the first point of its group. Unlike [`Out::is_partial`], this doesn't depend on how
+    /// far other groups have come, and is lost if a stage holds the message.
+    pub(crate) fn is_short(&self) -> bool {
+        self.context.is_short
     }
 }

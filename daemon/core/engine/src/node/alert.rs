@@ -155,7 +155,7 @@ pub struct AlertOutline {
 #[derive(Clone, Default)]
 pub(crate) struct Alert {
     /// Conditions and reset conditions for INFO, WARNING and CRITICAL.
-    conditions: [Option<Lambda>; 3],
+    pub(crate) conditions: [Option<Lambda>; 3],
     resets: [Option<Lambda>; 3],
     /// `.for()`
     delay: Option<Duration>,

@@ -14,6 +14,7 @@
 
 mod buffer;
 mod clocks;
+mod first_period;
 mod silence;
 
 use std::ops::Range;
@@ -23,6 +24,7 @@ use tick::Signature;
 
 use self::buffer::{Columns, Emission, Held, WholePoints};
 pub(crate) use self::clocks::Clocks;
+pub(crate) use self::first_period::FirstPeriod;
 pub(crate) use self::silence::Watches;
 use super::{
     COUNTS, Edge, NodeDefinition, NodeKind, Property, Provides, RunningNode, StartContext, ensure,
@@ -140,6 +142,8 @@ impl Window {
                 has_run,
                 silence: start.plan.window_silence(start.name).filter(|_| has_lateness),
                 follows_clocks: has_lateness && !start.plan.regroups_after(start.name),
+                first_lateness: (has_lateness && start.plan.judges_low_totals(start.name))
+                    .then(|| start.lateness()),
                 ..TimeWindow::default()
             }));
         }
@@ -208,6 +212,9 @@ struct TimeWindow<H> {
     /// combines groups.
     follows_clocks: bool,
     clocks: Clocks,
+    /// The lateness, if an alert needs to know the [`FirstPeriod`].
+    first_lateness: Option<Duration>,
+    first_period: FirstPeriod,
 }
 
 #[derive(Clone)]
@@ -259,6 +266,13 @@ impl<H: Held> TimeWindow<H> {
             self.late.remove(group);
             *buffer = empty();
         }
+        // A window that has filled in an earlier release has no first period.
+        if is_new
+            && let Some(lateness) = self.first_lateness
+            && (self.first_period.has_begun() || !self.is_full)
+        {
+            self.first_period.add(group, time, out.now(), window.period, lateness);
+        }
         let Buffer { name, next, points } = buffer;
         let mut add = |points: &mut H| {
             if let Some(point) = point {
@@ -299,8 +313,12 @@ impl<H: Held> TimeWindow<H> {
         let own_filling = self.clocks.filling(group, start);
         let is_full = self.is_full
             || (own_filling.is_none() && self.origin.is_some_and(|origin| origin <= start));
-        let filling =
-            own_filling.unwrap_or(Filling { is_partial: !is_full, has_run: self.has_run });
+        let is_short = self.first_period.cuts_short(group, start);
+        let filling = own_filling.unwrap_or(Filling {
+            is_partial: !is_full,
+            is_short,
+            has_run: self.has_run,
+        });
         *next = if has_interval { window.next_emission(time) } else { time };
         let next_start = next.minus(window.period);
         let mut emit = |points: &mut H, out: &mut Out<'_>| {
@@ -330,7 +348,7 @@ impl<H: Held> TimeWindow<H> {
 }
 
 impl<H: Held> RunningNode for TimeWindow<H> {
-    saves!(groups, late, origin, is_full, has_run, watches, clocks);
+    saves!(groups, late, origin, is_full, has_run, watches, clocks, first_period);
 
     fn resume(&mut self, resumption: &Resumption<'_>) {
         if resumption.origin == SnapshotOrigin::Crash {
@@ -393,6 +411,7 @@ impl<H: Held> RunningNode for TimeWindow<H> {
     fn rewind(&mut self, group: &Group, by: Duration) {
         self.late.remove(group);
         self.watches.rewind(group, by);
+        self.first_period.rewind(group, by);
         self.clocks.remove(group);
         if let Some(Buffer { next, points, .. }) = self.groups.get_mut(group) {
             points.rewind(by);
@@ -406,6 +425,7 @@ impl<H: Held> RunningNode for TimeWindow<H> {
     fn delete_group(&mut self, group: &Group, out: &mut Out<'_>) {
         self.late.remove(group);
         self.unwatch(group, out);
+        self.first_period.remove(group);
         self.clocks.remove(group);
         self.groups.delete(group, out);
     }
@@ -478,8 +498,9 @@ impl<H: Held> RunningNode for CountWindow<H> {
         }
         if *remaining == 0 {
             *remaining = every_count;
-            let filling = Filling { is_partial: points.count() < period, has_run: *has_run };
-            self.is_full |= !filling.is_partial && !out.is_partial();
+            let is_partial = points.count() < period;
+            let filling = Filling { is_partial, is_short: is_partial, has_run: *has_run };
+            self.is_full |= !is_partial && !out.is_partial();
             let group = point.group;
             let tmax = point.time;
             let emission = Emission { name, group, tmax, filling, is_last: false };

@@ -14,7 +14,7 @@ use super::{InputState, SnapshotTimes};
 use crate::last_seen::Seen;
 use crate::node::alert::{Repeats, SharedRepeats, WatchedGroups};
 use crate::node::query::{CountedGroups, NextQuery};
-use crate::node::window::{Clocks, Watches};
+use crate::node::window::{Clocks, FirstPeriod, Watches};
 use crate::order::{Lag, Laggards};
 use crate::source::KnownSources;
 
@@ -40,6 +40,7 @@ versioned! {
     KnownSources: "sources", [format_20::read_absent];
     Watches: "window-watches", [format_20::read_absent];
     Clocks: "window-clocks", [format_20::read_absent];
+    FirstPeriod: "first-period", [format_20::read_absent];
     Repeats: "repeats", [format_20::read_absent];
     SharedRepeats: "shared-repeats", [format_20::read_absent];
     WatchedGroups: "watched-groups", [format_20::read_absent];

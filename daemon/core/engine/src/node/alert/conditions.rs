@@ -22,6 +22,8 @@ pub(super) struct Conditions {
     reset: [Option<Box<Expression>>; 3],
     /// One of the conditions calls `rate`.
     has_counters: bool,
+    /// The levels that a window can't raise until it's full: see [`crate::Plan::levels_at_zero`].
+    pub(super) levels_at_zero: [bool; 3],
 }
 
 /// The level that the conditions give to a point or a batch.
@@ -123,7 +125,7 @@ impl Conditions {
     ) -> Option<Level> {
         // The condition of level number n has the index n - 1.
         let above = current as usize;
-        let higher = self.highest_true(above..self.enter.len(), point, state, undecided, out);
+        let higher = self.highest_true(above..self.enter.len(), true, point, state, undecided, out);
         if higher.is_some() || current == Level::Ok {
             return higher.or(Some(Level::Ok));
         }
@@ -139,12 +141,13 @@ impl Conditions {
         {
             return Some(current);
         }
-        self.highest_true(0..above, point, state, undecided, out).or(Some(Level::Ok))
+        self.highest_true(0..above, false, point, state, undecided, out).or(Some(Level::Ok))
     }
 
     fn highest_true(
         &self,
         indexes: Range<usize>,
+        would_raise: bool,
         point: PointView<'_>,
         state: &mut ConditionState,
         undecided: &mut [bool; 3],
@@ -152,9 +155,18 @@ impl Conditions {
     ) -> Option<Level> {
         let mut test = |i: usize| {
             let result = self.enter[i].as_ref()?.decide(point, &mut state.enter[i], CONTEXT, out);
+            if result == Some(true) && would_raise && self.waits_for_window(i, out) {
+                undecided[i] = true;
+                return None;
+            }
             undecided[i] = result.is_none();
             result
         };
         indexes.rev().find(|i| test(*i) == Some(true)).map(|i| Level::ALL[i + 1])
+    }
+
+    /// True if the condition with this index may hold only because a total lacks points.
+    fn waits_for_window(&self, index: usize, out: &Out<'_>) -> bool {
+        self.levels_at_zero[index] && out.is_short() && out.acts_on_silence()
     }
 }

@@ -87,7 +87,7 @@ impl Clocks {
             // The group is like any other again.
             self.followed.remove(group);
         }
-        Some(Filling { is_partial, has_run: true })
+        Some(Filling { is_partial, is_short: is_partial, has_run: true })
     }
 
     /// Call this when a group emits points, which shows that its clock is still running.

@@ -179,8 +179,12 @@ impl<H: Held> TimeWindow<H> {
         let own_filling = self.clocks.filling(group, start);
         let is_full = self.is_full
             || (own_filling.is_none() && self.origin.is_some_and(|origin| origin <= start));
-        let filling =
-            own_filling.unwrap_or(Filling { is_partial: !is_full, has_run: self.has_run });
+        let is_short = self.first_period.cuts_short(group, start);
+        let filling = own_filling.unwrap_or(Filling {
+            is_partial: !is_full,
+            is_short,
+            has_run: self.has_run,
+        });
         let is_skipped = filling.is_partial && out.skips_partial_windows();
         if is_skipped || (is_open && self.lost.contains(&tmax)) {
             return;

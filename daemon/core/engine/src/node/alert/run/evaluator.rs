@@ -79,7 +79,10 @@ impl Evaluator {
     pub(super) fn new(alert: Arc<Alert>, start: &StartContext<'_>) -> Result<Self, String> {
         let settings = start.settings;
         let source = Source::for_node(settings.replay.as_deref(), &settings.task_id, start.name);
-        let conditions = Conditions::compile(&alert, settings)?;
+        let mut conditions = Conditions::compile(&alert, settings)?;
+        if start.lateness().0 > 0 {
+            conditions.levels_at_zero = start.plan.levels_at_zero(start.name);
+        }
         let templates = Templates::parse(&alert, &settings.zone)?;
         let error = "alert flap thresholds are percentages and should be between 0 and 1";
         ensure(!alert.flapping || alert.flap_low.max(alert.flap_high) <= 1.0, error)?;
