@@ -68,8 +68,8 @@ fn local_token(
     }
     let hint = "run as the same user as kapacitord, pass its configuration file with -config, or \
                 set KAPACITOR_ADMIN_TOKEN";
-    let bytes = file::read_bytes(&path, FILE_LIMIT).map_err(|why| format!("{why} ({hint})"))?;
-    str::from_utf8(&bytes).ok().and_then(parse).ok_or_else(|| {
+    let text = file::read_lossy(&path).map_err(|why| format!("{why} ({hint})"))?;
+    parse(&text).ok_or_else(|| {
         format!(
             "{name} does not contain a valid token: remove the file, and restart the member to \
              generate a new one"

@@ -1,6 +1,6 @@
 //! The global flags and environment variables, which select the member to connect to.
 
-use client::{Client, Options, Trust};
+use client::{Client, Options, Trust, text_file};
 
 use crate::admin_token;
 use crate::command::{Call, Failure};
@@ -54,6 +54,7 @@ impl Call {
         }
         let Some(file) = self.ca_file() else { return Ok(Trust::System) };
         let unreadable = |why| Failure::Usage(format!("cannot read -caCert {file}: {why}"));
-        std::fs::read(file).map(Trust::Only).map_err(unreadable)
+        let pem = text_file::read_lossy(file, text_file::MAX_BYTES).map_err(unreadable)?;
+        Ok(Trust::Only(pem.into_bytes()))
     }
 }

@@ -1,12 +1,13 @@
 //! Reads and replaces the files that users name: scripts, variables, task files and handler files.
 //! Errors are complete messages.
 
-use std::io::{Read as _, Write as _};
+use std::io::Write as _;
 use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, fchown};
 use std::path::Path;
 use std::{fs, io, process};
 
-use client::yaml::{self, Limit};
+use client::yaml::Limit;
+use client::{document, text_file};
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
 
@@ -18,19 +19,19 @@ pub(crate) fn read(name: &str) -> Result<String, String> {
 }
 
 pub(crate) fn read_at_most(path: &Path, limit: u64) -> Result<String, String> {
-    String::from_utf8(read_bytes(path, limit)?)
-        .map_err(|_| format!("open {}: the file is not valid UTF-8", path.display()))
+    text_file::read(path, limit).map_err(|error| describe(path, error))
 }
 
-pub(crate) fn read_bytes(path: &Path, limit: u64) -> Result<Vec<u8>, String> {
-    let fail = |error| format!("open {}: {}", path.display(), plain(&error));
-    let size = fs::metadata(path).map_err(fail)?.len();
-    if size > limit {
-        return Err(format!("{} is too large: {size} bytes, limit {limit}", path.display()));
+/// See [`text_file::read_lossy`].
+pub(crate) fn read_lossy(path: &Path) -> Result<String, String> {
+    text_file::read_lossy(path, LIMIT).map_err(|error| describe(path, error))
+}
+
+fn describe(path: &Path, error: text_file::Error) -> String {
+    match error {
+        text_file::Error::Io(error) => format!("open {}: {}", path.display(), plain(&error)),
+        _ => format!("{}: {error}", path.display()),
     }
-    let bytes = fs::read(path).map_err(fail)?;
-    // Notepad and PowerShell start a file with a byte order mark.
-    Ok(bytes.strip_prefix("\u{feff}".as_bytes()).map(<[u8]>::to_vec).unwrap_or(bytes))
 }
 
 /// Refuses a file that has another extension once links are followed. A test file may come from a
@@ -46,8 +47,8 @@ pub(crate) fn require_extension(path: &Path, known: &[&str]) -> Result<(), Strin
 
 /// Reads a script from standard input.
 pub(crate) fn read_input() -> Result<String, String> {
-    let text = io::read_to_string(io::stdin().take(LIMIT));
-    text.map_err(|error| format!("failed to read standard input: {}", plain(&error)))
+    let text = text_file::read_from(io::stdin(), LIMIT);
+    text.map_err(|error| format!("failed to read standard input: {error}"))
 }
 
 /// Replaces the content of a file atomically. Its mode stays, and symbolic links are followed.
@@ -88,16 +89,10 @@ pub(crate) fn decode_definition<T: DeserializeOwned>(
     unknown.map_or(Ok(definition), |error| Err(format!("{name}: {error}")))
 }
 
-/// Parses JSON if the file name ends in `.json`, and YAML (a superset of JSON) otherwise.
+/// Parses JSON if the file name ends in `.json`, and YAML otherwise.
 pub(crate) fn parse<T: DeserializeOwned>(name: &str, text: &str) -> Result<T, String> {
-    if Path::new(name).extension().is_some_and(|extension| extension.eq_ignore_ascii_case("json")) {
-        serde_json::from_str(text).map_err(|e| format!("failed to decode {name}: {e}"))
-    } else {
-        yaml::parse(text, Limit::File).map_err(|error| {
-            let error = client::lost_value::explain_syntax_error(text, &error);
-            format!("failed to decode {name}: {error}")
-        })
-    }
+    let parsed = document::parse(Path::new(name), text, Limit::File);
+    parsed.map_err(|error| format!("failed to decode {name}: {error}"))
 }
 
 /// The system's message as Go prints it: `no such file or directory`.

@@ -13,8 +13,8 @@ use serde_json::{Map, Value as Json, json};
 
 pub use self::walk::{Unreadable, confine, walk};
 use crate::definition::{InvalidDefinition, TASK_KEYS, TaskRequest, check_keys};
-use crate::lost_value;
-use crate::yaml::{self, Limit};
+use crate::yaml::Limit;
+use crate::{document, lost_value};
 
 pub const TEMPLATES: &str = "templates";
 pub const TASKS: &str = "tasks";
@@ -84,7 +84,7 @@ pub fn stem(file: &Path) -> String {
     file.file_stem().unwrap_or_default().to_string_lossy().into_owned()
 }
 
-/// Checks the size of a folder's YAML files together, given the path and the text of each file.
+/// Checks the size of a folder's YAML and JSON files together, given each one's path and text.
 ///
 /// # Errors
 /// If their values would take too much memory. Invalid files are left to their parser.
@@ -93,12 +93,12 @@ pub fn check_total_size<'a>(
 ) -> Result<(), String> {
     const MAX_BYTES: usize = 16 << 20;
     let mut total = 0;
-    for (_, text) in files.into_iter().filter(|(path, _)| !is_script(Path::new(path))) {
-        total += yaml::expanded_size(text, Limit::Definition).unwrap_or(0);
+    for (path, text) in files.into_iter().filter(|(path, _)| !is_script(Path::new(path))) {
+        total += document::expanded_size(Path::new(path), text);
         if total > MAX_BYTES {
             return Err(format!(
-                "the YAML files are larger than {MAX_BYTES} bytes in total after expanding \
-                 aliases: apply fewer files at a time"
+                "the YAML and JSON files are larger than {MAX_BYTES} bytes in total after \
+                 expanding aliases: apply fewer files at a time"
             ));
         }
     }
@@ -114,7 +114,7 @@ pub fn parse_task(file: &Path, text: &str) -> Result<TaskRequest, InvalidDefinit
     if is_script(file) {
         return Ok(TaskRequest { id: stem(file), script: text.to_owned(), ..Default::default() });
     }
-    let mut fields = object(text)?;
+    let mut fields = object(file, text)?;
     if fields.contains_key("tests") {
         let text = "this is a test file: move it to a directory next to tasks, such as tests";
         return Err(InvalidDefinition::key("tests", text));
@@ -138,8 +138,8 @@ pub fn parse_task(file: &Path, text: &str) -> Result<TaskRequest, InvalidDefinit
 /// # Errors
 /// If the text is not a map, lacks a required key, or has an unknown key or a value of the wrong
 /// type. Options are not checked.
-pub fn parse_handler(text: &str) -> Result<(HandlerSpec, String), InvalidDefinition> {
-    let fields = object(text)?;
+pub fn parse_handler(file: &Path, text: &str) -> Result<(HandlerSpec, String), InvalidDefinition> {
+    let fields = object(file, text)?;
     check_keys(&fields, &HandlerSpec::KEYS)?;
     let json = Json::Object(fields.clone()).to_string();
     // The parser's error may quote a value, and options contain secrets.
@@ -192,10 +192,8 @@ fn hide(error: String, option: &Json) -> String {
     }
 }
 
-/// Parses YAML, which includes JSON.
-fn object(text: &str) -> Result<Map<String, Json>, InvalidDefinition> {
-    let malformed = |error: serde_yaml::Error| lost_value::explain_syntax_error(text, &error);
-    match yaml::parse(text, Limit::Definition).map_err(malformed)? {
+fn object(file: &Path, text: &str) -> Result<Map<String, Json>, InvalidDefinition> {
+    match document::parse(file, text, Limit::Definition)? {
         Json::Object(fields) => Ok(fields),
         _ => Err(InvalidDefinition::whole("invalid definition: expected a map of keys and values")),
     }

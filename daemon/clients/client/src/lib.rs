@@ -10,8 +10,10 @@
 
 mod address;
 mod error;
+mod json;
 mod request;
 mod resource;
+mod syntax_error;
 
 pub mod alerts;
 pub mod apply;
@@ -19,6 +21,7 @@ pub mod backup;
 pub mod cluster;
 pub mod config;
 pub mod definition;
+pub mod document;
 pub mod download;
 pub mod explain;
 pub mod folder;
@@ -32,6 +35,7 @@ pub mod secrets;
 pub mod server;
 pub mod service_test;
 pub mod task;
+pub mod text_file;
 pub mod topic;
 pub mod vars;
 pub mod yaml;
@@ -43,6 +47,7 @@ pub use address::{Address, InvalidAddress, Login};
 pub use connect::Trust;
 pub use error::Error;
 pub use request::{Client, Options};
+pub use syntax_error::{Position, SyntaxError};
 
 pub use alert::{HandlerSpec, Level};
 pub use model::{ClusterId, Dbrp, MemberId};

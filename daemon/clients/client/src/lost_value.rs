@@ -6,6 +6,7 @@
 use alert::HandlerSpec;
 use serde_json::{Map, Value as Json};
 
+use crate::SyntaxError;
 use crate::definition::{InvalidDefinition, Place};
 
 const BLANKS: [char; 2] = [' ', '\t'];
@@ -82,15 +83,12 @@ pub fn check_map(text: &str, map: &Map<String, Json>) -> Result<(), InvalidDefin
 
 /// Describes why `text` is not YAML. In `{channel: #db}` and `[#db]`, the comment swallows the
 /// closing bracket, and the parser only notices on a later line.
-pub fn explain_syntax_error(text: &str, error: &serde_yaml::Error) -> InvalidDefinition {
+pub fn explain_syntax_error(text: &str, error: SyntaxError) -> InvalidDefinition {
     let in_map = suspects(text).find(|suspect| suspect.is_between(text, '{', '}'));
     let in_list = inline_items(text).find(|suspect| suspect.is_between(text, '[', ']'));
     match in_map.or(in_list) {
         Some(suspect) => suspect.to_error(),
-        None => InvalidDefinition {
-            message: error.to_string(),
-            place: error.location().map_or(Place::Whole, |at| Place::Offset(at.index())),
-        },
+        None => error.into(),
     }
 }
 
@@ -172,7 +170,7 @@ mod tests {
             (" #mine\n  channel: db", false),
         ] {
             let text = format!("id: a\ntopic: t\nkind: slack\noptions:{options}\n");
-            match parse_handler(&text) {
+            match parse_handler(Path::new("a.yaml"), &text) {
                 Ok(_) => assert!(!is_lost, "{text}"),
                 Err(error) => {
                     let example =

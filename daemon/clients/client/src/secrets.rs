@@ -6,6 +6,8 @@
 use alert::{HandlerSpec, InvalidSpec, MAX_SPEC_BYTES};
 use serde_json::Value as Json;
 
+use crate::text_file;
+
 /// The start of the names of all variables that hold secrets.
 const PREFIX: &str = "KAPACITOR_SECRET_";
 
@@ -19,7 +21,7 @@ pub fn read(name: &str, environment: impl Fn(&str) -> Option<String>) -> Result<
     let lookup = |variable: &str| environment(variable).filter(|value| !value.is_empty());
     let value = match (lookup(&variable), lookup(&format!("{variable}_FILE"))) {
         (Some(value), _) => value,
-        (None, Some(file)) => std::fs::read_to_string(file)
+        (None, Some(file)) => text_file::read(file, text_file::MAX_BYTES)
             .map_err(|error| format!("failed to read the file in {variable}_FILE: {error}"))?,
         (None, None) => String::new(),
     };
@@ -116,7 +118,7 @@ mod tests {
     #[test]
     fn a_reference_reads_only_variables_with_the_prefix() {
         let file = tempfile::NamedTempFile::new().expect("a file");
-        std::fs::write(&file, "sesame2\n").expect("written");
+        std::fs::write(&file, "\u{feff}sesame2\r\n").expect("written");
         let environment = |variable: &str| match variable {
             "KAPACITOR_SECRET_A" | "HOME" => Some("sesame".to_owned()),
             "KAPACITOR_SECRET_B_FILE" => Some(file.path().display().to_string()),

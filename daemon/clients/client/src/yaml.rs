@@ -10,17 +10,21 @@ mod expansion;
 #[cfg(test)]
 mod tests;
 
+use model::BYTE_ORDER_MARK;
 use serde::Deserialize;
-use serde::de::{DeserializeOwned, Error as _};
-use serde_yaml::{Deserializer, Error};
+use serde::de::DeserializeOwned;
+use serde_yaml::Deserializer;
+
+use crate::SyntaxError;
 
 /// Every value but the first needs one of these characters.
-const SEPARATORS: [char; 6] = [',', ':', '-', '?', '[', '{'];
+pub(crate) const SEPARATORS: [char; 6] = [',', ':', '-', '?', '[', '{'];
 
 /// The characters that end a line for the parser, which reads YAML 1.1.
 const LINE_BREAKS: [char; 5] = ['\n', '\r', '\u{85}', '\u{2028}', '\u{2029}'];
 
-const BYTE_ORDER_MARK: char = '\u{feff}';
+/// What each value counts towards the size of a text, in addition to its characters.
+pub(crate) const VALUE_BYTES: usize = 8;
 
 /// A text may have one separator for this many bytes of its size limit.
 const BYTES_PER_SEPARATOR: usize = 32;
@@ -45,48 +49,57 @@ impl Limit {
             Self::File => 64 << 20,
         }
     }
+
+    /// Checks the length of a text and its number of values. Errors call it `format`.
+    pub(crate) fn check(self, text: &str, format: &str) -> Result<(), SyntaxError> {
+        let max_bytes = self.bytes();
+        let max_separators = max_bytes / BYTES_PER_SEPARATOR;
+        if text.len() > max_bytes {
+            return Err(SyntaxError::whole(format!(
+                "the {format} is larger than {max_bytes} bytes"
+            )));
+        }
+        if text.matches(SEPARATORS).count() > max_separators {
+            return Err(SyntaxError::whole(format!(
+                "the {format} has too many values: the limit is about {max_separators}"
+            )));
+        }
+        Ok(())
+    }
 }
 
 /// Parses a single document.
 ///
 /// # Errors
 /// If the text is not a valid `T`, is too large, is nested too deeply or expands too much.
-pub fn parse<T: DeserializeOwned>(text: &str, limit: Limit) -> Result<T, Error> {
+pub fn parse<T: DeserializeOwned>(text: &str, limit: Limit) -> Result<T, SyntaxError> {
     expanded_size(text, limit)?;
-    serde_yaml::from_str(text)
+    Ok(serde_yaml::from_str(text)?)
 }
 
 /// Parses all documents of a text.
 ///
 /// # Errors
 /// Those of [`parse`].
-pub fn parse_all(text: &str, limit: Limit) -> Result<Vec<serde_yaml::Value>, Error> {
+pub fn parse_all(text: &str, limit: Limit) -> Result<Vec<serde_yaml::Value>, SyntaxError> {
     expanded_size(text, limit)?;
-    Deserializer::from_str(text).map(serde_yaml::Value::deserialize).collect()
+    let documents = Deserializer::from_str(text).map(serde_yaml::Value::deserialize);
+    Ok(documents.collect::<Result<_, _>>()?)
 }
 
 /// Checks all limits, and returns the size of the values in bytes, with aliases expanded.
-pub(crate) fn expanded_size(text: &str, limit: Limit) -> Result<usize, Error> {
-    let max_bytes = limit.bytes();
-    let max_separators = max_bytes / BYTES_PER_SEPARATOR;
-    if text.len() > max_bytes {
-        return Err(Error::custom(format!("the YAML is larger than {max_bytes} bytes")));
-    }
-    if text.matches(SEPARATORS).count() > max_separators {
-        return Err(Error::custom(format!(
-            "the YAML has too many values: the limit is about {max_separators}"
-        )));
-    }
+pub(crate) fn expanded_size(text: &str, limit: Limit) -> Result<usize, SyntaxError> {
+    limit.check(text, "YAML")?;
     if brackets::max_open(text) > MAX_OPEN_BRACKETS {
-        return Err(Error::custom(format!(
+        return Err(SyntaxError::whole(format!(
             "the YAML is nested too deeply: over {MAX_OPEN_BRACKETS} brackets are open at once"
         )));
     }
     // The parser copies the directive's prefix into every tag that uses it.
     let mut lines = text.split(LINE_BREAKS);
     if lines.any(|line| line.trim_start_matches(BYTE_ORDER_MARK).starts_with("%TAG")) {
-        return Err(Error::custom("%TAG directives are not supported"));
+        return Err(SyntaxError::whole("%TAG directives are not supported"));
     }
 
-    expansion::measure(text, max_bytes)
+    Ok(expansion::measure(text, limit.bytes())?)
 }

@@ -6,6 +6,7 @@
 #![deny(clippy::disallowed_methods, clippy::disallowed_types)]
 
 mod batch;
+mod byte_order_mark;
 mod byte_size;
 mod dbrp;
 mod duration;
@@ -24,6 +25,7 @@ mod value;
 pub mod wire;
 
 pub use batch::{Batch, BatchPoint};
+pub use byte_order_mark::{BYTE_ORDER_MARK, without_byte_order_mark};
 pub use byte_size::ByteSize;
 pub use dbrp::Dbrp;
 pub use duration::Duration;

@@ -32,8 +32,8 @@ mod tests;
 use std::collections::BTreeMap;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
-use std::string::FromUtf8Error;
 
+use client::text_file;
 use ipnet::IpNet;
 
 pub use alert_link::AlertLink;
@@ -194,17 +194,12 @@ fn find(flags: &Flags, environment: &Environment) -> Option<PathBuf> {
 }
 
 fn read_text(path: &Path) -> Result<String, ConfigError> {
-    crate::system::text_file::read_text_within(path, FILE_LIMIT).map_err(|error| {
-        let Some(utf8) = error.get_ref().and_then(|e| e.downcast_ref::<FromUtf8Error>()) else {
-            return ConfigError::new(
-                Origin::File(path.into()),
-                "failed to read",
-                error.to_string(),
-            );
-        };
-        let line =
-            utf8.as_bytes()[..utf8.utf8_error().valid_up_to()].split(|b| *b == b'\n').count();
-        ConfigError::new(Origin::Line(path.into(), line), "", "invalid UTF-8")
+    text_file::read(path, FILE_LIMIT).map_err(|error| match error {
+        text_file::Error::Encoding { line } => {
+            let text = "invalid UTF-8: save the file as UTF-8";
+            ConfigError::new(Origin::Line(path.into(), line), "", text)
+        }
+        _ => ConfigError::new(Origin::File(path.into()), "failed to read", error.to_string()),
     })
 }
 

@@ -1,5 +1,5 @@
-//! What every part of the daemon needs from the operating system: clocks, CPU, memory, text files
-//! and the log. Also decides what a panic ends.
+//! What every part of the daemon needs from the operating system: clocks, CPU, memory and the
+//! log. Also decides what a panic ends.
 
 pub mod audit;
 pub mod clock;
@@ -10,5 +10,4 @@ pub mod memory;
 pub mod open_files;
 pub mod os;
 pub mod panics;
-pub mod text_file;
 pub mod watched_file;

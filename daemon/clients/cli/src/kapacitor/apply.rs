@@ -135,7 +135,7 @@ fn read_secrets(
     let mut errors = Vec::new();
     for (path, text) in files.iter().filter(|(path, _)| Path::new(path).starts_with(HANDLERS)) {
         // The member reports invalid files.
-        let Ok((mut spec, _)) = folder::parse_handler(text) else { continue };
+        let Ok((mut spec, _)) = folder::parse_handler(Path::new(path), text) else { continue };
         let filled = secrets::fill(&mut spec, |name| {
             let value = secrets::read(name, |variable| environment.vars.get(variable).cloned())?;
             values.insert(name.to_owned(), value.clone());

@@ -210,7 +210,7 @@ impl Checker {
     }
 
     fn check_handler(&mut self, source: &Source<'_>, root: &Path) -> Result<(), InvalidDefinition> {
-        let spec = Arc::new(handler_file::parse(&source.text)?);
+        let spec = Arc::new(handler_file::parse(source.path, &source.text)?);
         self.define(source, root, HANDLERS, format!("{}/{}", spec.topic, spec.id))?;
         let handler = handler_file::compile_new(&spec).map_err(|error| {
             let message = folder::hide_options(&spec, error.to_string());

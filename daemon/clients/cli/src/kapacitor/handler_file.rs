@@ -18,8 +18,8 @@ use crate::file;
 const STAND_INS: [&str; 4] =
     ["https://secret.invalid/", "secret@secret.invalid", "secret.invalid:1", "/secret.log"];
 
-pub(super) fn parse(text: &str) -> Result<HandlerSpec, InvalidDefinition> {
-    let (mut spec, _) = folder::parse_handler(text)?;
+pub(super) fn parse(path: &Path, text: &str) -> Result<HandlerSpec, InvalidDefinition> {
+    let (mut spec, _) = folder::parse_handler(path, text)?;
     spec.validate()
         .map_err(|error| InvalidDefinition::key(invalid_key(&spec, &error), error.to_string()))?;
     let filled = secrets::fill(&mut spec, |name| Ok(format!("${{{name}}}")));
@@ -62,7 +62,7 @@ fn read(path: &Path) -> Result<Vec<HandlerSpec>, String> {
     }
     let name = find_files::shown(path);
     let text = file::read(&name)?;
-    parse(&text)
+    parse(path, &text)
         .map(|spec| vec![spec])
         .map_err(|error| error_excerpt::headline(&name, &error_position::locate(&text, error)))
 }

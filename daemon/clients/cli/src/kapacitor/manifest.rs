@@ -16,7 +16,7 @@ use alert::HandlerSpec;
 use client::apply::Rule;
 use client::definition::{InvalidDefinition, Place};
 use client::yaml::{self, Limit};
-use client::{folder, handler_resource, lost_value};
+use client::{document, folder, handler_resource, lost_value};
 use model::Dbrp;
 use serde::Deserialize as _;
 use serde_json::Value as Json;
@@ -62,7 +62,7 @@ pub(super) fn read(path: &Path) -> Result<Option<Vec<Resource>>, String> {
         return Ok(None);
     }
     let Ok(text) = file::read(&name) else { return Ok(None) };
-    let mut documents = match parse(&text) {
+    let mut documents = match parse(path, &text) {
         Ok(documents) => documents,
         Err(error) if text.contains(GROUP) => {
             return Err(error_excerpt::headline(&name, &error_position::locate(&text, error)));
@@ -100,14 +100,18 @@ pub(super) fn resources_in(files: impl IntoIterator<Item = impl AsRef<Path>>) ->
 }
 
 /// Returns the list of all documents.
-fn parse(text: &str) -> Result<Json, InvalidDefinition> {
+fn parse(path: &Path, text: &str) -> Result<Json, InvalidDefinition> {
+    if document::is_json(path) {
+        return Ok(Json::Array(vec![document::parse(path, text, Limit::File)?]));
+    }
     let convert = |mut document: serde_yaml::Value| {
         document.apply_merge()?;
         Json::deserialize(document)
     };
-    let documents =
-        yaml::parse_all(text, Limit::File).and_then(|all| all.into_iter().map(convert).collect());
-    documents.map_err(|error| lost_value::explain_syntax_error(text, &error))
+    let explain = |error| lost_value::explain_syntax_error(text, error);
+    let documents = yaml::parse_all(text, Limit::File).map_err(explain)?;
+    let converted: Result<Json, serde_yaml::Error> = documents.into_iter().map(convert).collect();
+    converted.map_err(|error| explain(error.into()))
 }
 
 /// The objects in a list with their pointers. The items of a `List` follow it.

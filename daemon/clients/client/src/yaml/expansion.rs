@@ -7,14 +7,11 @@ use serde::de::{
     Visitor,
 };
 
-use super::SEPARATORS;
+use super::{SEPARATORS, VALUE_BYTES};
 
 /// How many times larger than the text its values may be. With a fixed limit alone, each of many
 /// small files could take the time and memory of a large one.
 const MAX_GROWTH: usize = 20;
-
-/// What each value counts, in addition to its text.
-const VALUE_BYTES: usize = 8;
 
 /// Returns the size of all values. Fails if the text is malformed, or if the size exceeds
 /// `max_bytes` or [`MAX_GROWTH`].

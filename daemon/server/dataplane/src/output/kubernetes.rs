@@ -5,6 +5,7 @@
 use std::path::Path;
 use std::time::Duration;
 
+use client::text_file;
 use connect::{Trust, causes, response};
 use engine::{Resource, Scale};
 use platform::access::tls::read_pem;
@@ -150,7 +151,8 @@ impl Access {
 }
 
 fn read(path: &Path) -> Result<String, String> {
-    std::fs::read_to_string(path).map_err(|e| format!("failed to read {}: {e}", path.display()))
+    text_file::read(path, text_file::MAX_BYTES)
+        .map_err(|e| format!("failed to read {}: {e}", path.display()))
 }
 
 #[cfg(test)]

@@ -4,14 +4,13 @@
 pub(crate) mod certificate;
 mod member_certificates;
 
-use std::fs::File;
 use std::io;
-use std::io::Read as _;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Instant;
 
 use anyhow::Context as _;
+use client::text_file;
 use parking_lot::Mutex;
 use rpc::Call;
 use rustls::ServerConfig;
@@ -23,7 +22,6 @@ use tokio_rustls::server::TlsStream;
 
 use self::certificate::Certificate;
 use crate::config::{Config, TlsVersion};
-use crate::system::text_file::without_mark;
 pub use member_certificates::keyed;
 
 /// Maximum size of a PEM file.
@@ -38,13 +36,11 @@ pub const UNUSABLE: &str = "ssl-ca, ssl-cert and ssl-key must be PEM files that 
 ///
 /// # Errors
 /// If the path is not a regular file, or cannot be read.
-pub fn read_pem(path: &Path) -> io::Result<Vec<u8>> {
-    let mut bytes = Vec::new();
+pub fn read_pem(path: &Path) -> Result<Vec<u8>, text_file::Error> {
     if !path.metadata()?.is_file() {
-        return Err(io::Error::other("not a regular file"));
+        return Err(io::Error::other("not a regular file").into());
     }
-    File::open(path)?.take(PEM_LIMIT).read_to_end(&mut bytes)?;
-    Ok(without_mark(&bytes).to_vec())
+    text_file::read_lossy(path, PEM_LIMIT).map(String::into_bytes)
 }
 
 /// The server side of TLS.

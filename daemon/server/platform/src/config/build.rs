@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
+use client::text_file;
 use ipnet::IpNet;
 use receiver::{self, KINDS, KindError, Sections};
 use template::{Mode, Template};
@@ -26,7 +27,6 @@ use super::typed::{
 use super::user::Permission;
 use super::users_file::read_users;
 use crate::system::logging::{Format, Level, Logging, Secret, Target};
-use crate::system::text_file;
 
 /// The result is only meaningful if `draft` has no errors afterwards.
 pub(super) fn build(draft: &Draft, flags: &Flags) -> Config {
@@ -235,7 +235,7 @@ pub(super) fn build_sections(draft: &Draft) -> Arc<Sections> {
             for key in ["alert-template", "row-template"] {
                 let path = std::mem::take(&mut endpoint.0[&format!("{key}-file")]);
                 let Some(path) = path.as_str().filter(|path| !path.is_empty()) else { continue };
-                match text_file::read_text(Path::new(path)) {
+                match text_file::read(path, text_file::MAX_BYTES) {
                     Ok(text) => endpoint.0[key] = text.into(),
                     Err(e) => {
                         errors.push(("httppost", index, format!("failed to read {path}: {e}")));

@@ -94,8 +94,7 @@ fn decode(text: &str) -> Result<[u8; KEY_BYTES], String> {
 
 fn each_key<K>(path: &Path, parse: impl Fn(&str) -> Result<K, String>) -> Result<Vec<K>, String> {
     let about = |e: &dyn fmt::Display| format!("failed to read key file {}: {e}", path.display());
-    let text =
-        crate::system::text_file::read_text_within(path, FILE_LIMIT).map_err(|e| about(&e))?;
+    let text = client::text_file::read(path, FILE_LIMIT).map_err(|e| about(&e))?;
     let mut lines = text.lines().map(str::trim).zip(1..);
     let mut keys = Vec::new();
     while let Some((line, number)) =

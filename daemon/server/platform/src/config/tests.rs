@@ -563,7 +563,7 @@ fn invalid_utf8_and_every_prefix_of_a_file_are_no_panic() {
     std::fs::write(&path, b"a = 1\nb = \"\xff\"\n").expect("written");
     let flags = Flags { config: Some(path.clone()), ..Flags::default() };
     let found = load(&flags, &Environment::default()).expect_err("no UTF-8");
-    assert_eq!(found.to_string(), format!("{}:2: invalid UTF-8", path.display()));
+    assert!(found.to_string().starts_with(&format!("{}:2: invalid UTF-8", path.display())));
 }
 
 #[test]

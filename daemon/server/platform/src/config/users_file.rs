@@ -11,6 +11,7 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
+use client::text_file;
 use client::yaml::{self, Limit};
 use serde::de::DeserializeOwned;
 use serde_yaml::{Mapping, Value};
@@ -26,8 +27,7 @@ const KEYS: [&str; 5] = ["name", "password", "password-hash", "type", "permissio
 /// Errors name the invalid user, and never contain a password.
 pub(crate) fn read_users(path: &Path) -> Result<Vec<User>, String> {
     let about = |e: &dyn std::fmt::Display| format!("failed to read {}: {e}", path.display());
-    let text =
-        crate::system::text_file::read_text_within(path, FILE_LIMIT).map_err(|e| about(&e))?;
+    let text = text_file::read(path, FILE_LIMIT).map_err(|e| about(&e))?;
     parse(&text).map_err(|e| about(&e))
 }
 
@@ -36,9 +36,9 @@ fn parse(text: &str) -> Result<Vec<User>, String> {
         Ok(Value::Sequence(entries)) => entries,
         Ok(Value::Null) => Vec::new(),
         Ok(_) => return Err("expected a list of users, each starting with `- name: …`".to_owned()),
+        Err(error) if !error.is_from_parser => return Err(error.message),
         Err(error) => {
-            let place =
-                error.location().map_or(String::new(), |at| format!(" at line {}", at.line()));
+            let place = error.position.map_or(String::new(), |at| format!(" at line {}", at.line));
             return Err(format!("invalid YAML{place}"));
         }
     };

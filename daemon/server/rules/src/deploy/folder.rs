@@ -97,8 +97,8 @@ impl Folder {
             let request = folder::parse_task(file, text)?;
             Ok((request.id.clone(), request))
         };
-        let handler = |_: &Path, text: &str| {
-            let (mut spec, json) = folder::parse_handler(text)?;
+        let handler = |file: &Path, text: &str| {
+            let (mut spec, json) = folder::parse_handler(file, text)?;
             secrets::fill(&mut spec, &secret).map_err(anyhow::Error::msg)?;
             // The hash is stored, so it must not change between releases, as that of `std` may.
             let hash = xxh3_64((json + &spec.secrets.concat()).as_bytes());

@@ -14,14 +14,13 @@ use std::time::Duration;
 
 use alert::{HandlerName, Owner};
 use client::folder::{SUBFOLDERS, Unreadable, list};
-use client::secrets;
+use client::{secrets, text_file};
 use dataplane::definition::TaskResult;
 use member::{HandlerFile, SeenFile};
 use parking_lot::Mutex;
 use platform::access::auth::exec_permission::ExecRight;
 use platform::config::Config;
 use platform::store::Table;
-use platform::system::text_file::read_text;
 use tokio::task::block_in_place;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
@@ -198,7 +197,10 @@ async fn deploy(loader: &Loader, add: impl FnOnce(&mut Plan<'_>) -> TaskResult) 
 
 fn read(dir: &Path, subfolder: &str) -> Vec<File> {
     let files = list(dir, subfolder).into_iter().map(|entry| match entry {
-        Ok(file) => (file.display().to_string(), read_text(&file).map_err(Into::into)),
+        Ok(file) => {
+            let text = text_file::read(&file, text_file::MAX_BYTES);
+            (file.display().to_string(), text.map_err(Into::into))
+        }
         Err(Unreadable { path, reason }) => {
             (path.display().to_string(), Err(anyhow::Error::msg(reason)))
         }

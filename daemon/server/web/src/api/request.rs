@@ -6,8 +6,8 @@ use std::convert::Infallible;
 use axum::extract::FromRequestParts;
 use axum::http::Uri;
 use axum::http::request::Parts;
+use model::without_byte_order_mark;
 use notify::Selector;
-use platform::system::text_file::without_mark;
 use serde::de::{DeserializeOwned, IgnoredAny};
 
 use super::response::{ApiError, ApiResult};
@@ -115,7 +115,7 @@ fn resembles_dry_run(name: &str) -> bool {
 
 /// Decodes a body that must be a JSON object.
 pub(super) fn read<T: DeserializeOwned>(body: &[u8]) -> ApiResult<T> {
-    let body = without_mark(body);
+    let body = without_byte_order_mark(body);
     refuse_dry_run(body)?;
     // serde would also read a struct from an array.
     if !body.trim_ascii_start().starts_with(b"{") {

@@ -18,7 +18,6 @@ use platform::access::auth::exec_permission::ExecRight;
 use platform::access::auth::permissions::Caller;
 use platform::access::auth::permissions::Needs::{Api, Read};
 use platform::system::audit;
-use platform::system::text_file::without_mark;
 use rules::deploy::{self, DeployError};
 use rules::inspect::findings::missing_section;
 use serde::Deserialize;
@@ -300,7 +299,7 @@ async fn delete_handler(app: AppState, right: Right, Path((topic, handler)): InT
 
 /// Reads a handler. The topic in the path overrides the one in the body.
 fn read_spec(body: &[u8], topic: &str, context: &str) -> ApiResult<HandlerSpec> {
-    let spec = HandlerSpec::from_json(without_mark(body));
+    let spec = HandlerSpec::from_json(model::without_byte_order_mark(body));
     let spec = spec.map_err(|e| ApiError::bad(format!("{context}: {e}")))?;
     check_keys(&read(body)?, &HandlerSpec::KEYS)?;
     Ok(HandlerSpec { topic: topic.to_owned(), ..spec })

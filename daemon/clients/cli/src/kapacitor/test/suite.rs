@@ -7,6 +7,7 @@ use std::marker::PhantomData;
 use std::path::PathBuf;
 
 use alert::Level;
+use client::SyntaxError;
 use client::yaml::{self, Limit};
 use model::{Dbrp, Duration, Time, nearest};
 use notify::{Matchers, Selector, Silence};
@@ -307,10 +308,10 @@ fn find_lost_target(text: &str) -> Option<FileError> {
 }
 
 /// Rewords serde's error, and suggests the closest valid key for an unknown one.
-fn explain(error: &serde_yaml::Error) -> FileError {
+fn explain(error: &SyntaxError) -> FileError {
     let text = error.to_string();
-    let Some(at) = error.location() else { return FileError { line: None, text } };
-    let place = format!(" at line {} column {}", at.line(), at.column());
+    let Some(at) = error.position else { return FileError { line: None, text } };
+    let place = format!(" at line {} column {}", at.line, at.column);
     let text = text.replacen(&place, "", 1);
     let is_cut = |wrong: &str| wrong.contains(char::is_whitespace);
     let quote = "a string that contains a colon and a space must be in 'single quotes'";
@@ -330,7 +331,7 @@ fn explain(error: &serde_yaml::Error) -> FileError {
             "expected a list, in which each entry begins with `- `",
         ),
     };
-    FileError { line: Some(at.line()), text }
+    FileError { line: Some(at.line), text }
 }
 
 fn read_duration<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Duration>, D::Error> {

@@ -5,7 +5,8 @@ use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::time::UNIX_EPOCH;
 
-use client::yaml::{self, Limit};
+use client::yaml::Limit;
+use client::{document, text_file};
 use model::Value;
 use serde_yaml::Value as Yaml;
 use xxhash_rust::xxh3::Xxh3;
@@ -63,14 +64,14 @@ pub(super) fn read(directory: &Path) -> Result<Values, String> {
         if !is_read {
             continue;
         }
-        let text = platform::system::text_file::read_text(&file)
+        let text = text_file::read(&file, SOURCE_BYTES as u64)
             .map_err(|e| format!("{}: {e}", file.display()))?;
         bytes += text.len();
         if bytes > SOURCE_BYTES {
             return Err(format!("the files are larger than {SOURCE_BYTES} bytes"));
         }
-        let keys: Yaml =
-            yaml::parse(&text, Limit::File).map_err(|e| format!("{}: {e}", file.display()))?;
+        let keys: Yaml = document::parse(&file, &text, Limit::File)
+            .map_err(|e| format!("{}: {e}", file.display()))?;
         let path = file.strip_prefix(directory).unwrap_or(&file);
         values.insert(path.to_string_lossy().into_owned(), scalars(keys));
     }

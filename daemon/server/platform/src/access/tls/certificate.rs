@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::SystemTime;
 
 use anyhow::Context as _;
+use client::text_file;
 use parking_lot::Mutex;
 use rustls::crypto::ring;
 use rustls::server::{ClientHello, ResolvesServerCert};
@@ -14,7 +15,7 @@ use rustls::{CertificateError, OtherError};
 use rustls_pki_types::pem::PemObject as _;
 use rustls_pki_types::{CertificateDer, PrivateKeyDer};
 
-use crate::system::text_file;
+use super::PEM_LIMIT;
 
 /// Checks the files for changes on every handshake, which is cheap by comparison. If the new files
 /// are invalid (for example, only one has been replaced so far), the previous certificate stays in
@@ -80,8 +81,8 @@ fn pair(certificate: &Path, key: &Path) -> anyhow::Result<Arc<CertifiedKey>> {
     let chain = chain(certificate)?;
     let about =
         |e: &dyn Display| anyhow::anyhow!("failed to read the key in {}: {e}", key.display());
-    let private = text_file::read(key).map_err(|e| about(&e))?;
-    let private = PrivateKeyDer::from_pem_slice(&private).map_err(|e| about(&e))?;
+    let private = text_file::read_lossy(key, PEM_LIMIT).map_err(|e| about(&e))?;
+    let private = PrivateKeyDer::from_pem_slice(private.as_bytes()).map_err(|e| about(&e))?;
     let both = || format!("{} and {}", certificate.display(), key.display());
     let private = ring::sign::any_supported_type(&private).with_context(both)?;
     let pair = CertifiedKey::new(chain, private);
@@ -97,8 +98,8 @@ fn pair(certificate: &Path, key: &Path) -> anyhow::Result<Arc<CertifiedKey>> {
 /// Reads all certificates in a file. Fails if there are none.
 fn chain(path: &Path) -> anyhow::Result<Vec<CertificateDer<'static>>> {
     let about = |e: &dyn Display| anyhow::anyhow!("failed to read {}: {e}", path.display());
-    let file = text_file::read(path).map_err(|e| about(&e))?;
-    let all: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(&file).collect();
+    let file = text_file::read_lossy(path, PEM_LIMIT).map_err(|e| about(&e))?;
+    let all: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(file.as_bytes()).collect();
     let all = all.map_err(|e| about(&e))?;
     anyhow::ensure!(!all.is_empty(), "{} contains no certificate", path.display());
     Ok(all)
