@@ -243,6 +243,29 @@ async fn an_invalid_file_is_reported_and_all_others_are_loaded() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_stray_file_is_reported_and_keeps_its_previous_definition() {
+    let mut daemon = prepared();
+    daemon.put("load/handlers/h.JSON", &handler(9));
+    daemon.run().await;
+    assert_eq!(daemon.handlers("cpu").await, ["h"]);
+
+    let stray = daemon.path("load/handlers/h.json.txt");
+    std::fs::rename(daemon.path("load/handlers/h.JSON"), &stray).expect("renamed");
+    daemon.put("load/tasks/plain.tick", &with_dbrp(MIRROR));
+    daemon.handle().reload().await;
+    let found = mistakes(&daemon).await;
+    let [(file, error)] = &found[..] else { panic!("{found:?}") };
+    assert!(file == "handlers/h.json.txt" && error.contains("looks like a handler"), "{found:?}");
+    assert_eq!(daemon.handlers("cpu").await, ["h"]);
+    assert_eq!(daemon.tasks().await, ["plain"]);
+
+    std::fs::rename(&stray, daemon.path("load/handlers/h.json.disabled")).expect("renamed");
+    daemon.handle().reload().await;
+    assert_eq!(mistakes(&daemon).await, []);
+    assert_eq!(daemon.handlers("cpu").await, [""; 0]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn an_invalid_file_keeps_its_previous_definition() {
     let mut daemon = prepared();
     let made =

@@ -39,7 +39,7 @@ fn describe(path: &Path, error: text_file::Error) -> String {
 pub(crate) fn require_extension(path: &Path, known: &[&str]) -> Result<(), String> {
     let name = path.display();
     let target = path.canonicalize().map_err(|error| format!("open {name}: {}", plain(&error)))?;
-    if target.extension().is_some_and(|found| known.iter().any(|known| found == *known)) {
+    if document::has_extension(&target, known) {
         return Ok(());
     }
     Err(format!("{name} must be a .{} file, or a link to one", known.join(" or .")))

@@ -1,6 +1,7 @@
 //! A folder of definitions, as the load directory and `kapacitor apply` have it: its layout, and
 //! what its files mean.
 
+mod stray;
 mod walk;
 
 use std::io::ErrorKind;
@@ -11,6 +12,7 @@ use notify::HandlerError;
 use serde::Deserialize as _;
 use serde_json::{Map, Value as Json, json};
 
+pub use self::stray::{Stray, strays, unread_files};
 pub use self::walk::{Unreadable, confine, walk};
 use crate::definition::{InvalidDefinition, TASK_KEYS, TaskRequest, check_keys};
 use crate::yaml::Limit;
@@ -20,7 +22,7 @@ pub const TEMPLATES: &str = "templates";
 pub const TASKS: &str = "tasks";
 pub const HANDLERS: &str = "handlers";
 
-/// The subfolders, and the extensions of the files that are read from them.
+/// The subfolders, and the extensions of the files that are read from them, in any case.
 pub const SUBFOLDERS: [(&str, &[&str]); 3] = [
     (TEMPLATES, &["tick"]),
     (TASKS, &["tick", "yaml", "yml", "json"]),
@@ -29,12 +31,18 @@ pub const SUBFOLDERS: [(&str, &[&str]); 3] = [
 
 /// True if the subfolder takes files with the extension of `file`.
 pub fn takes(subfolder: &str, file: &Path) -> bool {
-    let extension = file.extension().and_then(|extension| extension.to_str()).unwrap_or_default();
-    SUBFOLDERS.iter().any(|(name, known)| *name == subfolder && known.contains(&extension))
+    let takes_it = |known: &[&str]| document::has_extension(file, known);
+    SUBFOLDERS.iter().any(|(name, known)| *name == subfolder && takes_it(known))
 }
 
 pub fn is_script(file: &Path) -> bool {
-    file.extension().is_some_and(|extension| extension == "tick")
+    document::has_extension(file, &["tick"])
+}
+
+/// True for a file of rule tests.
+pub fn is_test(file: &Path) -> bool {
+    let stem = Path::new(file.file_stem().unwrap_or_default());
+    document::has_extension(file, &["yaml", "yml"]) && document::has_extension(stem, &["test"])
 }
 
 /// Returns the definition files in and below a subfolder, sorted. A missing subfolder has none.

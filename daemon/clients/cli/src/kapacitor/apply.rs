@@ -10,7 +10,7 @@ use std::path::Path;
 
 use anstyle::Style;
 use client::apply::{ApplyRequest, Change};
-use client::folder::{self, HANDLERS, SUBFOLDERS};
+use client::folder::{self, HANDLERS, SUBFOLDERS, Stray};
 use client::secrets;
 use similar::TextDiff;
 
@@ -163,6 +163,7 @@ fn read(dir: &Path) -> Result<ApplyRequest, String> {
     for entry in std::fs::read_dir(dir).map_err(|error| failed(dir, error))? {
         check_name(&entry.map_err(|error| failed(dir, error))?.path())?;
     }
+    refuse_strays(dir)?;
     for (subfolder, _) in SUBFOLDERS {
         for path in folder::list(dir, subfolder) {
             let path = path?;
@@ -176,6 +177,19 @@ fn read(dir: &Path) -> Result<ApplyRequest, String> {
         request.set = file::read(&set_file.to_string_lossy())?.trim().into();
     }
     Ok(request)
+}
+
+/// The error has a line for each file that looks like a definition, but would not be sent.
+fn refuse_strays(dir: &Path) -> Result<(), String> {
+    let describe = |Stray { path, reason, .. }| {
+        format!("{}: {reason}", path.strip_prefix(dir).unwrap_or(&path).display())
+    };
+    let errors: Vec<String> = folder::strays(dir).into_iter().map(describe).collect();
+    if errors.is_empty() {
+        Ok(())
+    } else {
+        Err(format!("nothing was changed:\n{}", errors.join("\n")))
+    }
 }
 
 /// Rejects a subfolder such as `task` or `Tasks`: its definitions would be ignored, or even pruned.

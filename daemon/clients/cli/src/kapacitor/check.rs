@@ -8,6 +8,7 @@
 pub(super) mod error_position;
 mod resource;
 mod script;
+mod strays;
 
 #[cfg(test)]
 mod tests;
@@ -42,6 +43,9 @@ pub(crate) const COMMAND: Command = Command {
     run: |call| Box::pin(async move { run(&call) }),
 };
 
+/// The file of a definition, and its first error, if any.
+type Checked = (PathBuf, Result<(), String>);
+
 fn run(call: &Call) -> CommandResult {
     if call.line.arguments.is_empty() {
         return Err(Failure::usage("Must provide a file or directory."));
@@ -49,10 +53,14 @@ fn run(call: &Call) -> CommandResult {
     let is_wanted = |path: &Path| folder::is_script(path) || has_definitions(path);
     let files = find_files::find(&call.line.arguments, is_wanted, "scripts, tasks or handlers")?;
     let mut checker = Checker::new(&files);
-    let results: Vec<_> = files.iter().flat_map(|path| checker.check(path)).collect();
-    let valid = results.iter().filter(|result| result.is_ok()).count();
+    let mut results: Vec<_> = files.iter().flat_map(|path| checker.check(path)).collect();
+    let paths = call.line.arguments.iter().map(PathBuf::from);
+    let dirs: Vec<_> = paths.filter(|path| path.is_dir()).collect();
+    strays::add(&dirs, &mut results);
+
+    let valid = results.iter().filter(|(_, result)| result.is_ok()).count();
     let checked = counted(results.len(), "definition");
-    let errors: Vec<String> = results.into_iter().filter_map(Result::err).collect();
+    let errors: Vec<String> = results.into_iter().filter_map(|(_, result)| result.err()).collect();
     let notes = Output::notes(checker.notes);
     if errors.is_empty() {
         let out = format!("Checked {checked}: no errors\n");
@@ -78,17 +86,18 @@ fn line_style(line: &str) -> Style {
     }
 }
 
-/// Checks the definitions in and below some folders. Returns the file of each, with its first
-/// error, if any.
-pub(super) fn definitions_in(dirs: &[PathBuf]) -> Vec<(PathBuf, Result<(), String>)> {
+/// Checks the definitions in and below some folders.
+pub(super) fn definitions_in(dirs: &[PathBuf]) -> Vec<Checked> {
     let entries: Vec<_> =
         dirs.iter().flat_map(|dir| folder::walk(dir, dir, &has_definitions)).collect();
     let mut checker = Checker::new(entries.iter().flatten());
     let check = |entry: Result<PathBuf, Unreadable>| match entry {
-        Ok(path) => checker.check(&path).into_iter().map(|result| (path.clone(), result)).collect(),
+        Ok(path) => checker.check(&path),
         Err(Unreadable { path, reason }) => vec![(path, Err(reason))],
     };
-    entries.into_iter().flat_map(check).collect()
+    let mut results: Vec<_> = entries.into_iter().flat_map(check).collect();
+    strays::add(dirs, &mut results);
+    results
 }
 
 pub(super) fn has_definitions(path: &Path) -> bool {
@@ -127,12 +136,13 @@ impl Checker {
     }
 
     /// Returns the first error of each definition in a file, ready to be shown.
-    fn check(&mut self, path: &Path) -> Vec<Result<(), String>> {
-        match manifest::read(path) {
+    fn check(&mut self, path: &Path) -> Vec<Checked> {
+        let results = match manifest::read(path) {
             Ok(Some(all)) => all.iter().map(|resource| self.check_resource(resource)).collect(),
             Ok(None) => vec![self.check_file(path)],
             Err(error) => vec![Err(error)],
-        }
+        };
+        results.into_iter().map(|result| (path.to_owned(), result)).collect()
     }
 
     fn check_file(&mut self, path: &Path) -> Result<(), String> {

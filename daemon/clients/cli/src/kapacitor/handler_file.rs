@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use alert::{HandlerSpec, InvalidSpec, REDACTED};
 use client::definition::InvalidDefinition;
-use client::{folder, secrets};
+use client::{document, folder, secrets};
 use notify::{Handler, HandlerError};
 use receiver::Action;
 
@@ -55,7 +55,7 @@ pub(super) fn read_all(paths: &[PathBuf]) -> Result<Vec<HandlerSpec>, String> {
 }
 
 fn read(path: &Path) -> Result<Vec<HandlerSpec>, String> {
-    file::require_extension(path, &["yaml", "yml", "json"])?;
+    file::require_extension(path, &document::EXTENSIONS)?;
     if let Some(resources) = manifest::read(path)? {
         let handlers = resources.iter().filter(|resource| resource.kind() == manifest::HANDLER);
         return handlers.map(manifest::Resource::handler).collect();

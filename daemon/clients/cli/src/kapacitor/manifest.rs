@@ -15,6 +15,7 @@ use std::sync::Arc;
 use alert::HandlerSpec;
 use client::apply::Rule;
 use client::definition::{InvalidDefinition, Place};
+use client::document::EXTENSIONS;
 use client::yaml::{self, Limit};
 use client::{document, folder, handler_resource, lost_value};
 use model::Dbrp;
@@ -34,7 +35,6 @@ const CLUSTER: &str = "KapacitorCluster";
 
 /// The beginning of the `apiVersion` of these kinds.
 const GROUP: &str = "kapacitor.dev/";
-const EXTENSIONS: [&str; 3] = ["yaml", "yml", "json"];
 const SCRIPT: &str = "/spec/script";
 
 /// A file of Kubernetes resources.
@@ -58,10 +58,15 @@ pub(super) struct Resource {
 /// resources. Fails if a file that names our API group is malformed.
 pub(super) fn read(path: &Path) -> Result<Option<Vec<Resource>>, String> {
     let name = find_files::shown(path);
-    if !path.is_file() || !EXTENSIONS.iter().any(|known| path.extension() == Some(known.as_ref())) {
+    if !path.is_file() || !document::has_extension(path, &EXTENSIONS) {
         return Ok(None);
     }
-    let Ok(text) = file::read(&name) else { return Ok(None) };
+    let names_group = || file::read_lossy(path).is_ok_and(|text| text.contains(GROUP));
+    let text = match file::read(&name) {
+        Ok(text) => text,
+        Err(error) if names_group() => return Err(error),
+        Err(_) => return Ok(None),
+    };
     let mut documents = match parse(path, &text) {
         Ok(documents) => documents,
         Err(error) if text.contains(GROUP) => {

@@ -88,7 +88,7 @@ async fn run(call: Call) -> CommandResult {
         let path = Path::new(name);
         let is_definition = folder::is_script(path) || has_definitions(path);
         // With the flags of a rule, any other name but a folder is the ID of a task.
-        !suites::is_test(path) && (is_definition || (is_backtest && !path.is_dir()))
+        !folder::is_test(path) && (is_definition || (is_backtest && !path.is_dir()))
     };
     if let Some(rule) = paths.iter().find(is_rule) {
         let refuse = |why| Err(Failure::Usage(format!("{rule} is a rule: {why}")));

@@ -3,8 +3,9 @@
 //!
 //! The files are `templates/*.tick`, `tasks/*.tick`, `tasks/*.yaml|yml|json` (tasks from templates)
 //! and `handlers/*.yaml|yml|json`. A definition whose file has disappeared is deleted. An invalid
-//! file is reported, and its previous definition stays in effect; all other files are loaded.
-//! A directory that has become completely empty deletes nothing: its volume may not be mounted.
+//! file is reported, and its previous definition stays in effect; all other files are loaded. A
+//! stray file counts as an invalid one. A directory that has become completely empty deletes
+//! nothing: its volume may not be mounted.
 
 use std::collections::BTreeMap;
 use std::io::ErrorKind;
@@ -13,7 +14,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use alert::{HandlerName, Owner};
-use client::folder::{SUBFOLDERS, Unreadable, list};
+use client::folder::{SUBFOLDERS, Stray, Unreadable, list, strays, unread_files};
 use client::{secrets, text_file};
 use dataplane::definition::TaskResult;
 use member::{HandlerFile, SeenFile};
@@ -129,7 +130,10 @@ async fn load_files(loader: &Loader, dir: &Path, errors: &mut Errors) -> anyhow:
     // The volume may also come or go while its files are read.
     let was_blank = is_blank(dir);
     let secret = |name: &str| secrets::read(name, |variable| std::env::var(variable).ok());
-    let folder = block_in_place(|| Folder::parse(|name| read(dir, name), secret, errors));
+    let folder = block_in_place(|| {
+        let strays = strays(dir);
+        Folder::parse(|name| read(dir, name, &strays), secret, errors)
+    });
     anyhow::ensure!(
         !(held_definitions && (was_blank || is_blank(dir))),
         "the directory is empty, so nothing was deleted: check that its volume is mounted, or \
@@ -195,7 +199,7 @@ async fn deploy(loader: &Loader, add: impl FnOnce(&mut Plan<'_>) -> TaskResult) 
     plan.commit().await?.all()
 }
 
-fn read(dir: &Path, subfolder: &str) -> Vec<File> {
+fn read(dir: &Path, subfolder: &str, strays: &[Stray]) -> Vec<File> {
     let files = list(dir, subfolder).into_iter().map(|entry| match entry {
         Ok(file) => {
             let text = text_file::read(&file, text_file::MAX_BYTES);
@@ -205,7 +209,11 @@ fn read(dir: &Path, subfolder: &str) -> Vec<File> {
             (path.display().to_string(), Err(anyhow::Error::msg(reason)))
         }
     });
-    files.collect()
+    let meant_for_it = strays.iter().filter(|stray| stray.subfolder == subfolder);
+    let refused = meant_for_it.map(|Stray { path, reason, .. }| {
+        (path.display().to_string(), Err(anyhow::Error::msg(reason.clone())))
+    });
+    files.chain(refused).collect()
 }
 
 /// True if a directory has nothing but empty directories, like a mount point without its volume.
@@ -217,13 +225,17 @@ fn is_blank(dir: &Path) -> bool {
     })
 }
 
-/// Hashes the names and contents of all files. An unreadable file counts as empty.
+/// Hashes the names and contents of all definitions, and the names of possible strays. An
+/// unreadable file counts as empty.
 pub fn fingerprint(config: &platform::config::Load) -> u64 {
     let Some(dir) = &config.dir else { return 0 };
     let files = SUBFOLDERS.iter().flat_map(|(name, _)| list(dir, name)).flatten();
     // A hidden file is not loaded, but it can allow deletions.
-    files.fold(u64::from(is_blank(dir)), |hash, file| {
-        let hash = xxh3_64_with_seed(file.as_os_str().as_encoded_bytes(), hash);
+    let start = u64::from(is_blank(dir));
+    let add_name = |hash, file: &Path| xxh3_64_with_seed(file.as_os_str().as_encoded_bytes(), hash);
+    let unread = unread_files(dir).iter().fold(start, |hash, file| add_name(hash, file));
+    files.fold(unread, |hash, file| {
+        let hash = add_name(hash, &file);
         xxh3_64_with_seed(&std::fs::read(&file).unwrap_or_default(), hash)
     })
 }

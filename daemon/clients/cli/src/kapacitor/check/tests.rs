@@ -230,6 +230,39 @@ fn errors_in_handler_files_show_no_secrets() {
 }
 
 #[test]
+fn no_command_skips_a_file_that_looks_like_a_definition() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let script = "dbrp \"d\".\"r\"\nstream|from()|log()";
+    for (name, text) in [
+        ("tasks/a.TICK", script),
+        ("tasks/b.tick.txt", script),
+        ("c.tick", script),
+        ("chat.yaml", "id: chat\ntopic: t\nkind: slack"),
+        ("handlers/pager.YAML", "id: pager\ntopic: t\nkind: slack"),
+        ("tests/bad.test.YAML", "tests: 1"),
+    ] {
+        let path = folder.path().join(name);
+        fs::create_dir_all(path.parent().expect("a folder")).expect("made");
+        fs::write(path, text).expect("written");
+    }
+    let member = fake_member::FakeMember::start(|_| (500, "", String::new()));
+    let root = folder.path().to_string_lossy();
+    for (command, code, expected) in [
+        ("check", 1, "Checked 5 definitions: 3 invalid, 2 valid"),
+        ("test", 1, "bad.test.YAML"),
+        ("apply", 3, "nothing was changed"),
+    ] {
+        let outcome = member.run(&KAPACITOR, &[command, &root]);
+        let said = outcome.err + &outcome.out;
+        assert!(outcome.code == code && said.contains(expected), "{command}: {said}");
+        for stray in ["tasks/b.tick.txt", "c.tick", "chat.yaml"] {
+            assert!(said.contains(&format!("{stray}: this file looks like")), "{command}: {said}");
+        }
+    }
+    assert_eq!(member.transcript(), "");
+}
+
+#[test]
 fn errors_are_red_and_notes_are_yellow() {
     use crate::terminal::{GREEN, PLAIN, RED, YELLOW};
 

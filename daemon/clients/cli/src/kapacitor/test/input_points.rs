@@ -82,7 +82,7 @@ fn read_file(
     let path = folder.join(&source.file);
     let name = path.to_string_lossy().into_owned();
     file::require_extension(&path, &["lp", "srpl"])?;
-    let is_recording = path.extension().is_some_and(|ending| ending == "srpl");
+    let is_recording = client::document::has_extension(&path, &["srpl"]);
     let points = if is_recording {
         read_recording(&path)
     } else {

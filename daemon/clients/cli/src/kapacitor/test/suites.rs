@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use alert::HandlerSpec;
-use client::folder::{HANDLERS, takes, walk};
+use client::folder::{HANDLERS, is_test, takes, walk};
 use client::yaml::{self, Limit};
 
 use super::results::Outcome;
@@ -19,9 +19,6 @@ use crate::command::{Call, Failure};
 use crate::file;
 use crate::kapacitor::check::definitions_in;
 use crate::kapacitor::{find_files, handler_file};
-
-/// Folders are searched for files with these endings.
-const ENDINGS: [&str; 2] = [".test.yaml", ".test.yml"];
 
 /// Runs tests. Caches planned scripts, and records the files it reads.
 #[derive(Default)]
@@ -44,10 +41,6 @@ struct Opened {
 /// Returns the files among `paths`, and the test files inside the folders.
 pub(super) fn find(paths: &[String]) -> Result<Vec<PathBuf>, String> {
     find_files::find(paths, is_test, "*.test.yaml files")
-}
-
-pub(super) fn is_test(path: &Path) -> bool {
-    ENDINGS.iter().any(|end| path.to_string_lossy().ends_with(end))
 }
 
 /// The file itself, or the handlers in a folder.

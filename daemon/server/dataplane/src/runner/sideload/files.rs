@@ -55,13 +55,12 @@ pub(super) fn fingerprint(directory: &Path) -> u64 {
     hash.digest()
 }
 
-/// Reads every file that ends in `.yaml`, `.yml` or `.json`.
+/// Reads every file that ends in `.yaml`, `.yml` or `.json`, in any case.
 pub(super) fn read(directory: &Path) -> Result<Values, String> {
     let mut values = Values::new();
     let mut bytes = 0;
     for file in list(directory)? {
-        let is_read = file.extension().is_some_and(|e| e == "yaml" || e == "yml" || e == "json");
-        if !is_read {
+        if !document::has_extension(&file, &document::EXTENSIONS) {
             continue;
         }
         let text = text_file::read(&file, SOURCE_BYTES as u64)
