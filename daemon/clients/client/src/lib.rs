@@ -11,6 +11,7 @@
 mod address;
 mod error;
 mod json;
+mod repeated_key;
 mod request;
 mod resource;
 mod syntax_error;

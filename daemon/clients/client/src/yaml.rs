@@ -12,10 +12,10 @@ mod tests;
 
 use model::BYTE_ORDER_MARK;
 use serde::Deserialize;
-use serde::de::DeserializeOwned;
+use serde::de::{DeserializeOwned, DeserializeSeed as _};
 use serde_yaml::Deserializer;
 
-use crate::SyntaxError;
+use crate::{SyntaxError, repeated_key};
 
 /// Every value but the first needs one of these characters.
 pub(crate) const SEPARATORS: [char; 6] = [',', ':', '-', '?', '[', '{'];
@@ -71,9 +71,10 @@ impl Limit {
 /// Parses a single document.
 ///
 /// # Errors
-/// If the text is not a valid `T`, is too large, is nested too deeply or expands too much.
+/// If the text is not a valid `T`, repeats a key, is too large, is nested too deeply or expands
+/// too much.
 pub fn parse<T: DeserializeOwned>(text: &str, limit: Limit) -> Result<T, SyntaxError> {
-    expanded_size(text, limit)?;
+    check(text, limit)?;
     Ok(serde_yaml::from_str(text)?)
 }
 
@@ -82,9 +83,19 @@ pub fn parse<T: DeserializeOwned>(text: &str, limit: Limit) -> Result<T, SyntaxE
 /// # Errors
 /// Those of [`parse`].
 pub fn parse_all(text: &str, limit: Limit) -> Result<Vec<serde_yaml::Value>, SyntaxError> {
-    expanded_size(text, limit)?;
+    check(text, limit)?;
     let documents = Deserializer::from_str(text).map(serde_yaml::Value::deserialize);
     Ok(documents.collect::<Result<_, _>>()?)
+}
+
+fn check(text: &str, limit: Limit) -> Result<(), SyntaxError> {
+    expanded_size(text, limit)?;
+    repeated_key::check(|search| {
+        for document in Deserializer::from_str(text) {
+            search.deserialize(document)?;
+        }
+        Ok(())
+    })
 }
 
 /// Checks all limits, and returns the size of the values in bytes, with aliases expanded.
