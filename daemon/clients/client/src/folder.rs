@@ -16,7 +16,7 @@ pub use self::stray::{Stray, strays, unread_files};
 pub use self::walk::{Unreadable, confine, walk};
 use crate::definition::{InvalidDefinition, TASK_KEYS, TaskRequest, check_keys};
 use crate::yaml::Limit;
-use crate::{document, lost_value};
+use crate::{document, handler_values, lost_value};
 
 pub const TEMPLATES: &str = "templates";
 pub const TASKS: &str = "tasks";
@@ -151,11 +151,12 @@ pub fn parse_handler(file: &Path, text: &str) -> Result<(HandlerSpec, String), I
     check_keys(&fields, &HandlerSpec::KEYS)?;
     let json = Json::Object(fields.clone()).to_string();
     // The parser's error may quote a value, and options contain secrets.
-    let spec = HandlerSpec::from_json(json.as_bytes()).map_err(|_| wrong_type(&fields))?;
+    let mut spec = HandlerSpec::from_json(json.as_bytes()).map_err(|_| wrong_type(&fields))?;
     if let Some(key) = ["id", "topic", "kind"].into_iter().find(|key| !fields.contains_key(*key)) {
         return Err(InvalidDefinition::whole(format!("`{key}` is missing")));
     }
     lost_value::check_handler(text, &spec)?;
+    handler_values::convert(&mut spec);
     Ok((spec, json))
 }
 

@@ -10,6 +10,7 @@ use serde::Deserialize;
 use serde_json::Value as Json;
 
 use crate::definition::InvalidDefinition;
+use crate::handler_values;
 
 /// Maximum number of values from Secrets in one handler.
 const MAX_SECRETS: usize = 16;
@@ -39,7 +40,7 @@ pub fn convert(
     }
     let matching = Option::deserialize(&spec["match"])
         .map_err(|error| InvalidDefinition::key("match", format!("spec.{error}")))?;
-    Ok(HandlerSpec {
+    let mut handler = HandlerSpec {
         id: id.to_owned(),
         topic: spec["topic"].as_str().unwrap_or_default().to_owned(),
         kind: spec["kind"].as_str().unwrap_or_default().to_owned(),
@@ -47,7 +48,9 @@ pub fn convert(
         matching: matching.unwrap_or_default(),
         notify: spec["notify"].as_object().cloned(),
         ..HandlerSpec::default()
-    })
+    };
+    handler_values::convert(&mut handler);
+    Ok(handler)
 }
 
 /// Returns the Secrets that a spec needs.

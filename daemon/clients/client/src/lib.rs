@@ -27,6 +27,7 @@ pub mod download;
 pub mod explain;
 pub mod folder;
 pub mod handler_resource;
+pub mod handler_values;
 pub mod incident;
 pub mod lost_value;
 pub mod managed;

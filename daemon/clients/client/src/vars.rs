@@ -103,6 +103,7 @@ fn read_var(name: &str, var: &Json, budget: &mut usize) -> Result<Var, InvalidDe
         (VarType::String | VarType::Regex | VarType::Lambda, Json::Number(_)) => {
             return Err(invalid("unsupported Var type json.Number.".into()));
         }
+        (VarType::Bool, Json::String(word)) => model::yaml_boolean(word).map(Value::Bool),
         (VarType::Bool, value) => value.as_bool().map(Value::Bool),
         (VarType::Int, value) => integer(value).map(Value::Int),
         (VarType::Float, value) => value.as_f64().map(Value::Float),
@@ -182,6 +183,7 @@ mod tests {
     fn values_come_back_in_the_form_of_answers() {
         for (kind, value, back) in [
             ("bool", json!(true), json!(true)),
+            ("bool", json!("off"), json!(false)),
             ("int", json!(5), json!(5)),
             ("int", json!(5.0), json!(5)),
             ("float", json!(5), json!(5.0)),
@@ -199,6 +201,8 @@ mod tests {
     #[test]
     fn plain_values_get_the_declared_type() {
         for (kind, value, expected) in [
+            (VarType::Bool, json!("yes"), Ok(json!(true))),
+            (VarType::String, json!("yes"), Ok(json!("yes"))),
             (VarType::Float, json!(80), Ok(json!(80.0))),
             (VarType::Duration, json!("1s"), Ok(json!(1_000_000_000))),
             (VarType::Duration, json!(0), Ok(json!(0))),

@@ -23,6 +23,7 @@ mod text;
 mod time;
 mod value;
 pub mod wire;
+mod yaml_boolean;
 
 pub use batch::{Batch, BatchPoint};
 pub use byte_order_mark::{BYTE_ORDER_MARK, without_byte_order_mark};
@@ -40,6 +41,7 @@ pub use spelling::{missing_space, nearest, unknown_key};
 pub use text::same_text;
 pub use time::Time;
 pub use value::{Value, ValueKind, format_float, parse_int};
+pub use yaml_boolean::yaml_boolean;
 
 /// Shared immutable text: measurement, tag and field names and values.
 pub type Str = std::sync::Arc<str>;

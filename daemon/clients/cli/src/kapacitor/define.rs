@@ -109,9 +109,10 @@ async fn template(call: Call) -> CommandResult {
 
 async fn handler(call: Call) -> CommandResult {
     let [name] = call.exactly("Must provide a path to a handler file.")?;
-    let spec: HandlerSpec = file::decode_definition(name, &HandlerSpec::KEYS)?;
+    let mut spec: HandlerSpec = file::decode_definition(name, &HandlerSpec::KEYS)?;
     client::lost_value::check_handler(&file::read(name)?, &spec)
         .map_err(|error| format!("{name}: {}", error.message))?;
+    client::handler_values::convert(&mut spec);
     spec.validate().map_err(|why| format!("invalid handler spec: {why}"))?;
     Ok(Output::notes(call.client()?.define_handler(&spec).await?))
 }

@@ -136,7 +136,7 @@ fn convert(value: &Value, like: &Value) -> Option<Value> {
         (Value::Bool(_), Value::Str(text)) => Value::Bool(match &**text {
             "1" | "t" | "T" | "true" | "TRUE" | "True" => true,
             "0" | "f" | "F" | "false" | "FALSE" | "False" => false,
-            _ => return None,
+            word => model::yaml_boolean(word)?,
         }),
         (Value::Str(_), Value::Int(n)) => Value::Str(n.to_string().into()),
         (Value::Str(_), Value::Float(f)) => Value::Str(f.to_string().into()),
@@ -179,6 +179,9 @@ mod tests {
             (text("7.5"), &float, Some(Value::Float(7.5))),
             (text("many"), &float, None),
             (text("true"), &bool, Some(Value::Bool(true))),
+            (text("yes"), &bool, Some(Value::Bool(true))),
+            (text("Off"), &bool, Some(Value::Bool(false))),
+            (text("no"), &text(""), Some(text("no"))),
             (Value::Int(1), &bool, None),
             (Value::Int(7), &text(""), Some(text("7"))),
             (Value::Float(2.5), &text(""), Some(text("2.5"))),

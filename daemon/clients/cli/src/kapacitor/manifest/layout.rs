@@ -93,12 +93,9 @@ impl Layout {
     /// kubectl reads YAML 1.1, which has more words for true and false.
     pub(super) fn read_booleans(&self, text: &str, documents: &mut Json) {
         for (pointer, scalar) in &self.scalars {
-            let boolean = match text.get(scalar.range.clone()) {
-                _ if !matches!(scalar.style, ScalarStyle::Plain { .. }) => continue,
-                Some("y" | "Y" | "yes" | "Yes" | "YES" | "on" | "On" | "ON") => true,
-                Some("n" | "N" | "no" | "No" | "NO" | "off" | "Off" | "OFF") => false,
-                _ => continue,
-            };
+            let is_plain = matches!(scalar.style, ScalarStyle::Plain { .. });
+            let word = text.get(scalar.range.clone()).filter(|_| is_plain);
+            let Some(boolean) = word.and_then(model::yaml_boolean) else { continue };
             if let Some(value) = documents.pointer_mut(pointer) {
                 *value = boolean.into();
             }

@@ -69,8 +69,10 @@ pub(super) fn read(directory: &Path) -> Result<Values, String> {
         if bytes > SOURCE_BYTES {
             return Err(format!("the files are larger than {SOURCE_BYTES} bytes"));
         }
-        let keys: Yaml = document::parse(&file, &text, Limit::File)
+        let mut keys: Yaml = document::parse(&file, &text, Limit::File)
             .map_err(|e| format!("{}: {e}", file.display()))?;
+        // Kapacitor 1.8 reads YAML 1.1, in which `<<` includes the keys of another map.
+        keys.apply_merge().map_err(|e| format!("{}: {e}", file.display()))?;
         let path = file.strip_prefix(directory).unwrap_or(&file);
         values.insert(path.to_string_lossy().into_owned(), scalars(keys));
     }
@@ -119,5 +121,15 @@ mod tests {
         assert!(
             read(&dir.path().join("no")).is_err_and(|e| e.ends_with("no such file or directory"))
         );
+    }
+
+    #[test]
+    fn a_file_may_include_the_keys_of_another_map() {
+        let dir = tempfile::tempdir().expect("a directory");
+        let text = "usual: &usual {limit: 1, hold: 2}\n<<: *usual\nhold: 3\n";
+        std::fs::write(dir.path().join("a.yml"), text).expect("written");
+        let values = read(dir.path()).expect("readable");
+        assert_eq!(values["a.yml"]["limit"], Value::Int(1));
+        assert_eq!(values["a.yml"]["hold"], Value::Int(3));
     }
 }
