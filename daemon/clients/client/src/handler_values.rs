@@ -1,8 +1,10 @@
 //! Gives the values in a handler's file the types that its options expect.
 //!
 //! Kapacitor 1.8 reads YAML 1.1, in which `yes` is a boolean and `0640` is a number. Our parser
-//! leaves both as strings, which is right for an option such as `channel: no`. Values are converted
-//! before a handler is stored, so that members of any release can read it.
+//! leaves both as strings, which is right for an option such as `channel: no`. An ID that has
+//! only digits is a number in any version of YAML.
+//!
+//! Values are converted before a handler is stored, so that members of any release can read it.
 
 use alert::HandlerSpec;
 use receiver::{Form, KINDS, Parameter};
@@ -30,6 +32,10 @@ fn for_option(parameter: &Parameter, value: &Json) -> Option<Json> {
     match parameter.form {
         Form::Bool => boolean(value),
         Form::Int => octal(value),
+        // Other options need quotes, because a number forgets how it was written, as in `+4930`.
+        Form::Text | Form::Template if parameter.is_destination => {
+            value.as_i64().map(|id| id.to_string().into())
+        }
         _ => None,
     }
 }
@@ -73,5 +79,11 @@ mod tests {
 
         let fallback = parse("slack", "notify: {fallback: On}");
         assert_eq!(fallback.notify.expect("a block")["fallback"], json!(true));
+    }
+
+    #[test]
+    fn a_numeric_id_needs_no_quotes() {
+        let chat = parse("telegram", "options: {chat-id: -1001234567890}");
+        assert_eq!(chat.options["chat-id"], json!("-1001234567890"));
     }
 }

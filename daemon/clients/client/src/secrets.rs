@@ -25,7 +25,8 @@ pub fn read(name: &str, environment: impl Fn(&str) -> Option<String>) -> Result<
             .map_err(|error| format!("failed to read the file in {variable}_FILE: {error}"))?,
         (None, None) => String::new(),
     };
-    match value.trim_end_matches(['\r', '\n']) {
+    // A variable may have been filled from a file, with its mark.
+    match value.trim_start_matches(model::BYTE_ORDER_MARK).trim_end_matches(['\r', '\n']) {
         "" => Err(format!(
             "the secret {name} is missing or empty: set {variable} or {variable}_FILE, or write \
              $${{{name}}} for the literal text"
@@ -120,7 +121,7 @@ mod tests {
         let file = tempfile::NamedTempFile::new().expect("a file");
         std::fs::write(&file, "\u{feff}sesame2\r\n").expect("written");
         let environment = |variable: &str| match variable {
-            "KAPACITOR_SECRET_A" | "HOME" => Some("sesame".to_owned()),
+            "KAPACITOR_SECRET_A" | "HOME" => Some("\u{feff}sesame".to_owned()),
             "KAPACITOR_SECRET_B_FILE" => Some(file.path().display().to_string()),
             "KAPACITOR_SECRET_EMPTY" => Some(String::new()),
             "KAPACITOR_SECRET_HUGE" => Some("x".repeat(40_000)),

@@ -12,10 +12,10 @@ mod tests;
 
 use model::BYTE_ORDER_MARK;
 use serde::Deserialize;
-use serde::de::{DeserializeOwned, DeserializeSeed as _};
+use serde::de::{DeserializeOwned, DeserializeSeed as _, IgnoredAny};
 use serde_yaml::Deserializer;
 
-use crate::{SyntaxError, repeated_key};
+use crate::{Position, SyntaxError, repeated_key};
 
 /// Every value but the first needs one of these characters.
 pub(crate) const SEPARATORS: [char; 6] = [',', ':', '-', '?', '[', '{'];
@@ -68,14 +68,28 @@ impl Limit {
     }
 }
 
-/// Parses a single document.
+/// Parses a single document. Empty ones don't count, such as the one after a final `---`.
 ///
 /// # Errors
 /// If the text is not a valid `T`, repeats a key, is too large, is nested too deeply or expands
 /// too much.
 pub fn parse<T: DeserializeOwned>(text: &str, limit: Limit) -> Result<T, SyntaxError> {
     check(text, limit)?;
-    Ok(serde_yaml::from_str(text)?)
+    let mut filled = Vec::new();
+    for (index, document) in Deserializer::from_str(text).enumerate() {
+        if Option::<IgnoredAny>::deserialize(document)?.is_some() {
+            filled.push(index);
+        }
+    }
+    if filled.len() > 1 {
+        return Err(SyntaxError::whole(
+            "the file has several YAML documents, separated by ---: use a file for each one",
+        ));
+    }
+
+    let document = Deserializer::from_str(text).nth(filled.pop().unwrap_or(0));
+    let document = document.ok_or_else(|| SyntaxError::whole("the YAML has no document"))?;
+    Ok(T::deserialize(document)?)
 }
 
 /// Parses all documents of a text.
@@ -112,5 +126,14 @@ pub(crate) fn expanded_size(text: &str, limit: Limit) -> Result<usize, SyntaxErr
         return Err(SyntaxError::whole("%TAG directives are not supported"));
     }
 
-    Ok(expansion::measure(text, limit.bytes())?)
+    expansion::measure(text, limit.bytes()).map_err(|error| explain_tab(text, error.into()))
+}
+
+/// Rewords an error that a tab has caused. The parser only calls it a character that can't start
+/// any token, and an editor doesn't show it.
+fn explain_tab(text: &str, error: SyntaxError) -> SyntaxError {
+    let is_tab = |at: &Position| text.as_bytes().get(at.offset) == Some(&b'\t');
+    let Some(Position { line, column, .. }) = error.position.filter(is_tab) else { return error };
+    let message = format!("found a tab at line {line} column {column}: indent YAML with spaces");
+    SyntaxError { message, is_from_parser: false, ..error }
 }

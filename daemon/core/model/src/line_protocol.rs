@@ -222,6 +222,7 @@ pub fn select(
     let mut recent = None;
     let mut errors = LineErrors::default();
     let mut error_bytes = 0;
+    let body = crate::without_byte_order_mark(body);
     let mut at = 0;
     while at < body.len() {
         if let Some(rest) =

@@ -20,7 +20,7 @@ pub struct Parameter {
     /// any text here, so only new ones are checked, and a template that fails is sent as it is.
     pub is_rendered: bool,
     /// True if it says where alerts go, as opposed to how they look or who may send them.
-    pub(crate) is_destination: bool,
+    pub is_destination: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

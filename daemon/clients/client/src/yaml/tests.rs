@@ -54,6 +54,29 @@ fn ordinary_texts_are_parsed_as_without_limits() {
 }
 
 #[test]
+fn empty_documents_and_line_endings_make_no_difference() {
+    let clean: Value = parse("a: 1\nb: x\n", Limit::Definition).expect("valid");
+    for text in [
+        "---\na: 1\nb: x\n---\n",
+        "a: 1\nb: x\n...\n",
+        "---\n# header\n---\na: 1\nb: x\n---\n# the end\n",
+        "a: 1 \r\nb: x\t\r\n\r\n",
+    ] {
+        assert_eq!(parse::<Value>(text, Limit::Definition).as_ref(), Ok(&clean), "{text}");
+    }
+}
+
+#[test]
+fn an_error_names_a_tab_or_a_second_document() {
+    for (text, expected) in
+        [("a:\n\tb: 1\n", "found a tab at line 2"), ("a: 1\n---\na: 2\n", "several YAML documents")]
+    {
+        let error = parse::<Value>(text, Limit::Definition).expect_err(text);
+        assert!(error.message.contains(expected), "{text}: {error}");
+    }
+}
+
+#[test]
 fn the_files_of_a_folder_are_limited_together() {
     let text = format!("a: &a {}\nb: [{}]", "x".repeat(30_000), "*a,".repeat(17));
     for (path, count, is_allowed) in

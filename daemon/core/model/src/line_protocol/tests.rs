@@ -349,3 +349,9 @@ proptest! {
         }
     }
 }
+
+#[test]
+fn a_byte_order_mark_is_not_part_of_the_first_measurement() {
+    let points = read("\u{feff}cpu v=1 1".as_bytes(), Precision::Nanos).expect("valid");
+    assert_eq!(&*points[0].name, "cpu");
+}

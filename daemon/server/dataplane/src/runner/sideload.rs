@@ -218,7 +218,8 @@ impl Sideloads {
             }
             let body = read(response, ANSWER_MEMORY.min(Share::State.bytes())).await;
             let body = body.map_err(|e| format!("{name}: {}", connect::causes(&e)))?;
-            let answer: BTreeMap<String, serde_yaml::Value> = serde_json::from_slice(&body.text)
+            let json = model::without_byte_order_mark(&body.text);
+            let answer: BTreeMap<String, serde_yaml::Value> = serde_json::from_slice(json)
                 .map_err(|e| format!("{name} did not return a JSON object: {e}"))?;
             Ok(answer.into_iter().map(|(path, keys)| (path, files::scalars(keys))).collect())
         };

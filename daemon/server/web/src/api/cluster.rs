@@ -22,7 +22,7 @@ use serde::Deserialize;
 use serde_json::{Value as Json, json};
 
 use super::AppState;
-use super::request::refuse_dry_run;
+use super::request::{parse_json, refuse_dry_run};
 use super::response::{ApiError, ApiResult, no_content, ok};
 
 /// Maximum number of topics and of tasks in a response. Those with pending events come first.
@@ -133,7 +133,7 @@ struct AddRequest {
 /// `POST /cluster/members {"rpc-address": "host:port", "code": "…"}`
 pub(super) async fn add(app: AppState, body: Bytes) -> ApiResult {
     refuse_dry_run(&body)?;
-    let AddRequest { rpc_address, code } = serde_json::from_slice(&body).map_err(|e| {
+    let AddRequest { rpc_address, code } = parse_json(&body).map_err(|e| {
         ApiError::bad(format!(r#"invalid JSON: expected {{"rpc-address": "host:port"}}: {e}"#))
     })?;
     if !gossip::is_host_port(&rpc_address) {

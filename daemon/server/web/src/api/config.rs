@@ -21,7 +21,7 @@ use serde::Deserialize as _;
 use serde_json::{Map, Value as Json, json};
 
 use super::link::Link;
-use super::request::refuse_dry_run;
+use super::request::{parse_json, refuse_dry_run};
 use super::response::{ApiError, ApiResult, compact, no_content};
 
 /// How long a change waits for the affected subscriptions to be updated.
@@ -75,7 +75,7 @@ pub(crate) async fn update(
         ApiError::bad(format!("failed to decode JSON:{why}"))
     };
     // Parse a map first, because serde would also accept a list for a struct.
-    let update: Map<String, Json> = serde_json::from_slice(&body).map_err(undecoded)?;
+    let update: Map<String, Json> = parse_json(&body).map_err(undecoded)?;
     refuse_dry_run(&body)?;
     for options in update.values().filter_map(Json::as_object) {
         alert::refuse_placeholders(&path, options).map_err(ApiError::bad)?;

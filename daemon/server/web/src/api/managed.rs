@@ -19,7 +19,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::AppState;
-use super::request::refuse_dry_run;
+use super::request::{parse_json, refuse_dry_run};
 use super::response::{ApiError, ApiResult, ok, raw};
 
 #[derive(Serialize)]
@@ -136,7 +136,7 @@ pub(super) async fn change(app: AppState, caller: Extension<Caller>, body: Bytes
         ApiError::bad(format!("invalid changes at line {}, column {}", e.line(), e.column()))
     };
     refuse_dry_run(&body)?;
-    let Changes { changes } = serde_json::from_slice(&body).map_err(invalid)?;
+    let Changes { changes } = parse_json(&body).map_err(invalid)?;
     let rejections = deploy::managed::apply_changes(&app.tasks, changes, &right).await?;
     Ok(ok(&json!({"rejections": rejections})))
 }

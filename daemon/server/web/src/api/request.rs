@@ -98,7 +98,7 @@ impl Params {
 /// body passes.
 pub(super) fn refuse_dry_run(body: &[u8]) -> ApiResult<()> {
     #[expect(clippy::zero_sized_map_values, reason = "a JSON object is no set")]
-    let fields: BTreeMap<String, IgnoredAny> = serde_json::from_slice(body).unwrap_or_default();
+    let fields: BTreeMap<String, IgnoredAny> = parse_json(body).unwrap_or_default();
     if fields.keys().any(|name| resembles_dry_run(name)) {
         return Err(ApiError::bad(
             "a dry run cannot be requested in the body; nothing was changed",
@@ -111,6 +111,11 @@ pub(super) fn refuse_dry_run(body: &[u8]) -> ApiResult<()> {
 fn resembles_dry_run(name: &str) -> bool {
     let letters = name.bytes().filter(u8::is_ascii_alphabetic);
     letters.map(|letter| letter.to_ascii_lowercase()).eq(*b"dryrun")
+}
+
+/// Parses a body, which may have been read from a file with a byte order mark.
+pub(super) fn parse_json<T: DeserializeOwned>(body: &[u8]) -> serde_json::Result<T> {
+    serde_json::from_slice(without_byte_order_mark(body))
 }
 
 /// Decodes a body that must be a JSON object.
@@ -129,6 +134,7 @@ pub(super) fn read<T: DeserializeOwned>(body: &[u8]) -> ApiResult<T> {
 
 /// Decodes a body for the routes where the original passes on the errors of Go's JSON decoder.
 pub(super) fn decode<T: DeserializeOwned>(body: &[u8]) -> Result<T, String> {
+    let body = without_byte_order_mark(body);
     serde_json::from_slice(body).map_err(|error| {
         match String::from_utf8_lossy(body.trim_ascii()).chars().next() {
             None => "EOF".to_owned(),
@@ -157,5 +163,12 @@ mod tests {
         ] {
             assert_eq!(decode::<Json>(body.as_bytes()).err().as_deref(), Some(expect), "{body}");
         }
+    }
+
+    #[test]
+    fn a_byte_order_mark_is_ignored() {
+        let body = "\u{feff}{\"dry-run\": true}".as_bytes();
+        assert!(parse_json::<Json>(body).is_ok() && decode::<Json>(body).is_ok());
+        assert!(refuse_dry_run(body).is_err());
     }
 }

@@ -14,7 +14,7 @@ use serde::Deserialize;
 use serde_json::json;
 
 use super::AppState;
-use super::request::refuse_dry_run;
+use super::request::{parse_json, refuse_dry_run};
 use super::response::{ApiError, ApiResult, no_content, text, with_status};
 
 /// `/ping`, and `/live`, which is the same but needs no login.
@@ -36,7 +36,7 @@ struct LogLevel {
 pub(super) async fn loglevel(app: AppState, body: Bytes) -> ApiResult {
     refuse_dry_run(&body)?;
     let LogLevel { level } =
-        serde_json::from_slice(&body).map_err(|e| ApiError::bad(format!("invalid json: {e}")))?;
+        parse_json(&body).map_err(|e| ApiError::bad(format!("invalid json: {e}")))?;
     app.log.set_level(level.parse().map_err(|_| ApiError::bad("invalid log level"))?);
     audit::record("change", format_args!("log level to {}", app.log.level()));
     Ok(no_content())

@@ -13,7 +13,7 @@ use receiver::{HandlerKind, KINDS};
 use serde_json::{Map, Value, json};
 
 use super::link::Link;
-use super::request::{Params, refuse_dry_run};
+use super::request::{Params, parse_json, refuse_dry_run};
 use super::response::{ApiError, ApiResult, compact};
 
 #[derive(Clone, Copy)]
@@ -72,7 +72,7 @@ pub(crate) async fn run(
     let given: Map<String, Value> = match body.trim_ascii() {
         // The original's command line sends `null`.
         [] | b"null" => Map::new(),
-        body => serde_json::from_slice(body).map_err(|e| {
+        body => parse_json(body).map_err(|e| {
             undecoded(if e.is_eof() { "unexpected EOF".to_owned() } else { e.to_string() })
         })?,
     };

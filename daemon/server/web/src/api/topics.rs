@@ -24,7 +24,7 @@ use serde::Deserialize;
 use serde_json::{Map, Value as Json, json};
 
 use super::link::Link;
-use super::request::{Params, read, refuse_dry_run};
+use super::request::{Params, parse_json, read, refuse_dry_run};
 use super::response::{ApiError, ApiResult, no_content, ok, with_notes};
 use super::routes::{Route, route};
 use super::{AppState, handler_tests};
@@ -122,7 +122,7 @@ async fn put_event(app: AppState, Path((topic, id)): InTopic, body: Bytes) -> Ap
     let invalid = |why: &dyn Display| ApiError::bad(format!("invalid event state: {why}"));
     refuse_dry_run(&body)?;
     let ImportedState { message, details, time, duration, level } =
-        serde_json::from_slice(&body).map_err(|e| invalid(&e))?;
+        parse_json(&body).map_err(|e| invalid(&e))?;
     let time: Time = time.parse().map_err(|_| invalid(&"time is not in RFC 3339 format"))?;
     let duration =
         if duration.is_empty() { Some(Duration(0)) } else { Duration::parse_go(&duration) };
@@ -243,8 +243,7 @@ async fn patch_handler(app: AppState, right: Right, path: InTopic, body: Bytes) 
     }
     // The response shows the options, even if the patch changes nothing.
     audit::record_read([key_of(&old)]);
-    let patch = serde_json::from_slice(&body)
-        .map_err(|e| ApiError::bad(format!("invalid patch json: {e}")))?;
+    let patch = parse_json(&body).map_err(|e| ApiError::bad(format!("invalid patch json: {e}")))?;
     let new = patched(
         json!(HandlerSpec {
             privileged: false,
