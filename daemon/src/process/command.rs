@@ -105,7 +105,12 @@ fn print_config(flags: &config::Flags) -> ExitCode {
         return print(&config::render(&config::Settings::default()));
     }
     match config::load(flags, &Environment::from_process()) {
-        Ok(config) => print(&config::render(&config.settings)),
+        Ok(config) => {
+            for warning in &config.warnings {
+                let _ = writeln!(std::io::stderr(), "warning: {warning}");
+            }
+            print(&config::render(&config.settings))
+        }
         Err(problems) => fail("config", &format!("invalid configuration:\n{problems}")),
     }
 }

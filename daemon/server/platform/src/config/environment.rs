@@ -1,5 +1,6 @@
 //! Environment variables: `KAPACITOR_SECTION_KEY` in upper case, with `_` for `-`. List items are
-//! addressed by index, map entries by their exact name. An empty variable counts as unset.
+//! addressed by index, map entries by their exact name. The next free index adds an item to a list.
+//! An empty variable counts as unset.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,7 +16,9 @@ pub(super) const PREFIX: &str = "KAPACITOR";
 
 pub(super) fn apply(draft: &mut Draft, vars: &BTreeMap<String, String>) {
     let Draft { settings, origins, errors, warnings, .. } = draft;
-    let mut reader = Reader { vars, origins, errors: errors.get_mut(), known: BTreeSet::new() };
+    let errors = errors.get_mut();
+    let mut reader =
+        Reader { vars, origins, errors, known: BTreeSet::new(), lists: BTreeMap::new() };
     for section in sections() {
         let name = join(PREFIX, section.name);
         let elements = settings.elements_mut(section.name);
@@ -46,6 +49,8 @@ struct Reader<'a> {
     errors: &'a mut Vec<ConfigError>,
     /// All variable names that were looked up.
     known: BTreeSet<String>,
+    /// The length of each list, by the name of its variables without their index.
+    lists: BTreeMap<String, usize>,
 }
 
 impl<'a> Reader<'a> {
@@ -79,9 +84,7 @@ impl<'a> Reader<'a> {
 
     fn value(&mut self, key: &ConfigKey, name: &str, path: &str, value: &mut Json) {
         match (key.kind, value) {
-            // As in the original, variables cannot add items to a list. The exception is
-            // `[cluster]`, which the original does not have.
-            (_, Json::Array(list)) => self.list(name, path, list, path.starts_with("cluster.")),
+            (_, Json::Array(list)) => self.list(name, path, list),
             (KeyType::Map, map) => {
                 for entry in self.suffixes(name) {
                     map[entry] = self.get(&format!("{name}_{entry}"), path).into();
@@ -92,7 +95,7 @@ impl<'a> Reader<'a> {
                     self.suffixes(name).into_iter().filter_map(|suffix| suffix.rsplit_once('_'));
                 for (entry, _) in items.filter(|(_, index)| index.parse::<usize>().is_ok()) {
                     if let Json::Array(list) = lists.entry(entry).or_insert(json!([])) {
-                        self.list(&format!("{name}_{entry}"), path, list, true);
+                        self.list(&format!("{name}_{entry}"), path, list);
                     }
                 }
             }
@@ -113,9 +116,9 @@ impl<'a> Reader<'a> {
         }
     }
 
-    fn list(&mut self, name: &str, path: &str, list: &mut Vec<Json>, may_grow: bool) {
+    fn list(&mut self, name: &str, path: &str, list: &mut Vec<Json>) {
         let mut index = 0;
-        while index < list.len() + usize::from(may_grow) {
+        while index <= list.len() {
             match (self.get(&format!("{name}_{index}"), path), list.get_mut(index)) {
                 (Some(text), Some(item)) => *item = text.into(),
                 (Some(text), None) => list.push(text.into()),
@@ -123,6 +126,7 @@ impl<'a> Reader<'a> {
             }
             index += 1;
         }
+        self.lists.insert(name.to_owned(), list.len());
     }
 
     /// Returns a warning if the variable has the prefix of a section but does not set an option.
@@ -132,13 +136,19 @@ impl<'a> Reader<'a> {
         if self.known.contains(name) || is_service_variable(&name[prefix.len() - 1..]) {
             return None;
         }
+        if let Some((list, index)) = name.rsplit_once('_')
+            && let Some(length) = self.lists.get(list)
+            && index.parse::<usize>().is_ok()
+        {
+            return Some(format!(
+                "{name} is ignored, because the list's next item is {list}_{length}"
+            ));
+        }
         let known =
             self.known.iter().map(String::as_str).filter(|known| known.starts_with(&prefix));
         Some(match model::nearest(name, known) {
             Some(near) => format!("{name} does not match any option; did you mean {near}?"),
-            None => format!(
-                "{name} does not match any option; environment variables cannot add items to a list"
-            ),
+            None => format!("{name} does not match any option"),
         })
     }
 }

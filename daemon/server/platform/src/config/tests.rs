@@ -309,7 +309,7 @@ fn the_environment_overrides_the_file() {
             ("KAPACITOR_ALERT_REDUNDANCY", "0x2"),
             ("KAPACITOR_ALERT_DELAY_PER_MEMBER", "250ms"),
             ("KAPACITOR_INFLUXDB_0_URLS_0", "http://influx:8086"),
-            ("KAPACITOR_INFLUXDB_0_URLS_1", "http://not-there:8086"),
+            ("KAPACITOR_INFLUXDB_0_URLS_1", "http://second:8086"),
             ("KAPACITOR_INFLUXDB_1_NAME", "not there"),
             ("KAPACITOR_INFLUXDB_0_PASSWORD", "hunter2"),
             ("KAPACITOR_INFLUXDB_0_SUBSCRIPTION_MODE", "server"),
@@ -338,7 +338,7 @@ fn values_of_the_environment_have_the_types_of_the_table() {
             ("KAPACITOR_HTTP_LOG_ENABLED", "f"),
             ("KAPACITOR_ALERT_REDUNDANCY", "0x2"),
             ("KAPACITOR_INFLUXDB_0_URLS_0", "http://influx:8086"),
-            ("KAPACITOR_INFLUXDB_0_URLS_1", "http://not-there:8086"),
+            ("KAPACITOR_INFLUXDB_0_URLS_1", "http://second:8086"),
             ("KAPACITOR_INFLUXDB_0_PASSWORD", "hunter2"),
             ("KAPACITOR_INFLUXDB_0_SUBSCRIPTION_MODE", "server"),
             ("KAPACITOR_INFLUXDB_0_SUBSCRIPTIONS_my_db_0", "autogen"),
@@ -352,7 +352,7 @@ fn values_of_the_environment_have_the_types_of_the_table() {
     assert!(!config.http.log_enabled);
     assert_eq!(config.alert.redundancy, 2);
     let influx = &config.influxdb[0];
-    assert_eq!(influx.urls, ["http://influx:8086"], "only elements that exist can be set");
+    assert_eq!(influx.urls, ["http://influx:8086", "http://second:8086"]);
     assert_eq!(influx.password.expose(), "hunter2");
     assert_eq!(influx.subscription_mode, Mode::Server);
     assert_eq!(influx.subscriptions["my_db"], ["autogen"]);
@@ -360,6 +360,13 @@ fn values_of_the_environment_have_the_types_of_the_table() {
     assert_eq!(endpoint.get("headers").expect("headers")["Authorization"], "Bearer x");
     assert_eq!(config.cluster.seeds, ["a:9091", "b:9091"]);
     assert!(!format!("{config:?}").contains("hunter2"), "no secret is printed");
+}
+
+#[test]
+fn the_environment_fills_an_empty_list() {
+    let vars = [("KAPACITOR_SMTP_TO_0", "a@example.org"), ("KAPACITOR_SMTP_TO_1", "b@example.org")];
+    let config = with_env("", &vars).unwrap_or_else(|p| panic!("{p}"));
+    assert_eq!(config.settings.elements("smtp")[0].texts("to"), ["a@example.org", "b@example.org"]);
 }
 
 #[test]
@@ -401,8 +408,8 @@ fn variables_that_set_nothing_are_named() {
              KAPACITOR_ALERT_REDUNDANCY?",
             "KAPACITOR_CLUSTER_GOSSIP__INTERVAL does not match any option; did you mean \
              KAPACITOR_CLUSTER_GOSSIP_INTERVAL?",
-            "KAPACITOR_INFLUXDB_0_URLS_3 does not match any option; did you mean \
-             KAPACITOR_INFLUXDB_0_URLS_0?",
+            "KAPACITOR_INFLUXDB_0_URLS_3 is ignored, because the list's next item is \
+             KAPACITOR_INFLUXDB_0_URLS_1",
             "KAPACITOR_INFLUXDB_7_KAPACITOR_HOSTNAME does not match any option; did you mean \
              KAPACITOR_INFLUXDB_0_KAPACITOR_HOSTNAME?",
             "KAPACITOR_INFLUXDB_URLS_0 does not match any option; did you mean \
