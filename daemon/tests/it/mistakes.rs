@@ -73,3 +73,17 @@ async fn a_mistake_is_not_a_server_error() {
         assert!(answer.error().contains(part), "{method} {path} {body}: {}", answer.text());
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn two_values_for_one_tag_are_refused_in_a_handler_and_a_silence() {
+    let member = Daemon::start().await;
+    let spec = |matchers: &Json| json!({"id": "h", "kind": "slack", "match": matchers});
+    member.send("POST", HANDLERS, &spec(&json!(["team=day"]))).await;
+
+    let both = json!(["team=day", "team=night"]);
+    let silence = json!({"match": both, "end": "2100-01-01T00:00:00Z"});
+    for (method, path, body) in [("PUT", HANDLER, spec(&both)), ("POST", "/silences", silence)] {
+        let answer = member.ask(method, path, &body.to_string()).await;
+        assert!(answer.status == 400 && answer.text().contains("team=~"), "{}", answer.text());
+    }
+}

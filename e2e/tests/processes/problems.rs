@@ -51,6 +51,8 @@ const JOINING: [&str; 1] = ["member-not-ready"];
 const CLONES: [&str; 1] = ["duplicate-id"];
 const CRASHES: [&str; 2] = ["member-crashed", "task-crashed"];
 pub(crate) const ROUTES: [&str; 2] = ["no-handler", "shared-id"];
+/// This release refuses what causes it, so only a unit test covers it.
+const OLD_DEFINITIONS: [&str; 1] = ["matchers"];
 pub(crate) const RESTORED: [&str; 1] = ["restored"];
 pub(crate) const DAMAGED: [&str; 1] = ["damaged"];
 pub(crate) const MUTED: [&str; 1] = ["muted"];
@@ -131,6 +133,7 @@ fn these_tests_cause_every_kind() {
         &CRASHES,
         &RESTORED,
         &ROUTES,
+        &OLD_DEFINITIONS,
         &MUTED,
         &DAMAGED,
         &HOST,

@@ -52,7 +52,11 @@ impl Call {
         let flags = self.line.flags.iter().map(|(name, value)| (*name, value.as_str()));
         let matchers = matchers.iter().map(|matcher| ("match", *matcher));
         let alert = alert.map(|pattern| (ALERT.name, pattern));
-        Ok(Selector::parse(flags.chain(matchers).chain(alert))?)
+        let selector = Selector::parse(flags.chain(matchers).chain(alert))?;
+        match selector.contradiction() {
+            Some(contradiction) => Err(InvalidSelector::Contradiction(contradiction).into()),
+            None => Ok(selector),
+        }
     }
 }
 

@@ -177,6 +177,8 @@ fn render_saved(SavedSilence { id, alerts }: SavedSilence, selector: &Selector) 
     if selector.matches_all() {
         note += "The silence mutes all rules, so the heartbeat stops while it is active.\n";
     }
+    let advice = selector.matchers.iter().filter_map(notify::Matcher::advice);
+    note += &Output::notes(advice.collect()).note;
     Output::new(id + "\n", note)
 }
 

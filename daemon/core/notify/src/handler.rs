@@ -9,7 +9,7 @@ use receiver::{Action, Destination, KindError};
 use crate::matching::Match;
 use crate::policy::{InvalidPolicy, Policy};
 use crate::route::Verdict;
-use crate::{InvalidMatcher, Matchers, Mismatch};
+use crate::{Contradiction, InvalidMatcher, Matcher, Matchers, Mismatch};
 
 #[derive(Clone, Debug)]
 pub struct Handler {
@@ -88,6 +88,20 @@ impl Handler {
     pub fn check_new(&self) -> Result<(), HandlerError> {
         self.action.check_new()?;
         self.check_grouping(&["to", "teams-list", "recipients-list", "device"])
+    }
+
+    /// Checks a `match` that is being added or changed. A stored one loads in any case.
+    ///
+    /// # Errors
+    /// [`HandlerError::Match`] if it has a [`Contradiction`].
+    pub fn check_new_match(&self) -> Result<(), HandlerError> {
+        self.contradiction().map_or(Ok(()), |found| Err(HandlerError::Match(found.to_string())))
+    }
+
+    /// The reason why its matchers accept no alert, if there is one.
+    pub fn contradiction(&self) -> Option<Contradiction> {
+        let Some(Match::Matchers(matchers)) = &self.matching else { return None };
+        matchers.contradiction()
     }
 
     /// Fails if the alerts of one group could have different recipients in one of these options.
@@ -183,7 +197,9 @@ impl Handler {
 
     /// Advice for a `match` that is valid, but probably does not do what its author wants.
     pub fn advice(&self) -> Option<String> {
-        severity_advice(&self.spec).or_else(|| self.general_advice().map(str::to_owned))
+        typo_advice(&self.spec)
+            .or_else(|| severity_advice(&self.spec))
+            .or_else(|| self.general_advice().map(str::to_owned))
     }
 
     fn general_advice(&self) -> Option<&'static str> {
@@ -230,6 +246,17 @@ impl Handler {
             Err(why) => Verdict::MatchFailed(why),
         }
     }
+}
+
+/// See [`Matcher::advice`]. Writing a name in quotes shows that the tag is meant.
+fn typo_advice(spec: &HandlerSpec) -> Option<String> {
+    let HandlerMatch::Matchers(texts) = &spec.matching else { return None };
+    let matchers = Matchers::parse(texts.iter().map(String::as_str)).ok()?;
+    let is_quoted = |matcher: &Matcher| {
+        let quoted = format!("\"{}\"", matcher.field());
+        texts.iter().any(|text| text.contains(&quoted))
+    };
+    matchers.iter().filter(|matcher| !is_quoted(matcher)).find_map(Matcher::advice)
 }
 
 /// Alertmanager's routes select levels with the label `severity`, which is an ordinary tag here.
@@ -323,6 +350,8 @@ mod tests {
             (slack, r#""match": ["\"severity\"=critical"]"#, "fine"),
             (slack, r#""match": ["severity=err"]"#, "fine"),
             (slack, r#""match": ["severity=*"]"#, "fine"),
+            (slack, r#""match": ["Level=CRITICAL"]"#, "write level in lower case"),
+            (slack, r#""match": ["\"Level\"=CRITICAL"]"#, "fine"),
             (publish, r#""notify": {}"#, "publish and aggregate don't send"),
         ] {
             let compiled = handler(&format!(r#"{{"id": "h", "topic": "a", {kind}, {fields}}}"#));
@@ -332,6 +361,13 @@ mod tests {
             );
             assert!(said.contains(expect), "{fields}: {said}");
         }
+    }
+
+    #[test]
+    fn a_match_with_a_contradiction_loads_but_is_refused_as_a_new_one() {
+        let json = r#"{"id": "h", "topic": "a", "kind": "slack", "match": ["a=1", "a=2"]}"#;
+        let stored = handler(json).expect("it loads");
+        assert!(matches!(stored.check_new_match(), Err(HandlerError::Match(_))));
     }
 
     #[test]

@@ -76,7 +76,9 @@ pub use reporter::{
     WaitReason,
 };
 pub use route::{Route, Verdict, is_unrouted, route};
-pub use selector::{Field, InvalidMatcher, InvalidSelector, Matcher, Matchers, Mismatch, Selector};
+pub use selector::{
+    Contradiction, Field, InvalidMatcher, InvalidSelector, Matcher, Matchers, Mismatch, Selector,
+};
 pub use silence::edit::{EditedSilence, SilenceEdit};
 pub use silence::release::{Release, ReleaseReason, refresh_held, release};
 pub use silence::{InvalidSilence, Silence, Silences};

@@ -3,6 +3,7 @@
 mod matcher;
 mod matchers;
 mod mismatch;
+mod mistakes;
 mod syntax;
 
 mod alternatives;
@@ -22,6 +23,7 @@ use serde::{Deserialize, Serialize};
 pub use self::matcher::{Field, Matcher};
 pub use self::matchers::Matchers;
 pub use self::mismatch::Mismatch;
+pub use self::mistakes::Contradiction;
 pub use self::syntax::InvalidMatcher;
 use self::syntax::MAX_VALUE;
 
@@ -80,6 +82,8 @@ pub enum InvalidSelector {
     Repeated(String),
     #[error(transparent)]
     Matcher(#[from] InvalidMatcher),
+    #[error(transparent)]
+    Contradiction(#[from] Contradiction),
     #[error("unknown alert level '{0}': expected OK, INFO, WARNING or CRITICAL")]
     Level(String),
     #[error("{0} is longer than {MAX_VALUE} bytes")]
@@ -150,11 +154,14 @@ impl Selector {
     /// Checks a selector for a change. Changing all alerts must be requested explicitly.
     ///
     /// # Errors
-    /// [`InvalidSelector::Missing`] if the selector is empty, and [`InvalidSelector::TooLong`] if a
-    /// pattern exceeds the limit.
+    /// [`InvalidSelector::Missing`] if the selector is empty, [`InvalidSelector::Contradiction`] if
+    /// it can match nothing, and [`InvalidSelector::TooLong`] if a pattern exceeds the limit.
     pub fn validate(&self) -> Result<(), InvalidSelector> {
         if self.is_empty() {
             return Err(InvalidSelector::Missing);
+        }
+        if let Some(contradiction) = self.contradiction() {
+            return Err(contradiction.into());
         }
         let long = self.patterns().into_iter().find(|(_, pattern)| pattern.len() > MAX_VALUE);
         long.map_or(Ok(()), |(name, _)| Err(InvalidSelector::TooLong(name)))

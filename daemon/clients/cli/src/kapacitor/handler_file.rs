@@ -67,10 +67,11 @@ fn read(path: &Path) -> Result<Vec<HandlerSpec>, String> {
         .map_err(|error| error_excerpt::headline(&name, &error_position::locate(&text, error)))
 }
 
-/// Compiles a handler as a member does when it's added. The stricter checks need the values of its
-/// secrets, so a handler with references to secrets gets them only from the member.
+/// Compiles a handler as a member does when it's added. The stricter checks of its options need the
+/// values of its secrets, so a handler with references to secrets gets them only from the member.
 pub(super) fn compile_new(spec: &Arc<HandlerSpec>) -> Result<Handler, HandlerError> {
     let handler = Handler::compile(Arc::clone(spec))?;
+    handler.check_new_match()?;
     if spec.secrets.is_empty() {
         handler.check_new()?;
     }

@@ -282,6 +282,10 @@ impl Resource {
         let spec = Arc::new(spec);
         match handler_file::compile_new(&spec) {
             Ok(handler) => Ok(Some(handler)),
+            Err(error @ notify::HandlerError::Match(_)) => {
+                Err(self
+                    .spec_error(InvalidDefinition::key("match", format!("spec.match: {error}"))))
+            }
             Err(_) if !spec.secrets.is_empty() => Ok(None),
             Err(error) => {
                 let message = folder::hide_options(&spec, format!("spec.options: {error}"));

@@ -139,6 +139,7 @@ fn a_mistake_in_a_resource_has_the_line_of_its_field() {
             "10:12: a.yaml:1 also defines the KapacitorHandler h",
         ),
         (handler("slack\nmatch: [team]"), "7:3: spec.match: invalid matcher"),
+        (handler("slack\nmatch: [a=1, a=2]"), "7:3: spec.match: no alert has a=1 and a=2"),
         (handler("post\noptions: {timeout: sesame}"), "7:13: spec.options: "),
         (handler("post\noptions: {url: '${URL}'}"), "7:3: spec.options.url contains ${NAME}"),
         (handler("post\noptions: {url: {secretKeyRef: a}}"), "7:3: spec.options.url: invalid"),

@@ -4,9 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use member::SharedId;
 use model::{Dbrp, Str, Time};
-use notify::Silence;
 use replica::{Cause, Gap};
 use rpc::RegisterKey;
 use rules::deploy::load_directory::LoadError;
@@ -86,10 +84,10 @@ const fn kind(name: &'static str, delay: Duration, find: Find) -> ProblemKind {
 }
 
 /// All kinds, the worst first.
-pub(super) const KINDS: [ProblemKind; 42] = [
+pub(super) const KINDS: [ProblemKind; 43] = [
     kind(RESTORED, Duration::ZERO, restored),
     kind(RECEIVER, RETRY, receivers),
-    kind(MUTED, Duration::ZERO, mutings),
+    kind(MUTED, Duration::ZERO, super::routing::mutings),
     kind("crash", Duration::ZERO, crashes),
     kind("member-crashed", Duration::ZERO, crashed_member),
     kind("task-crashed", Duration::ZERO, crashed_tasks),
@@ -110,8 +108,9 @@ pub(super) const KINDS: [ProblemKind; 42] = [
     kind("damaged", Duration::ZERO, super::storage::damaged_files),
     kind("invalid-lines", Duration::ZERO, invalid_lines),
     kind("cpu", Duration::ZERO, cpu),
-    kind("no-handler", RETRY, unrouted_alerts),
-    kind("shared-id", Duration::ZERO, shared_ids),
+    kind("no-handler", RETRY, super::routing::unrouted_alerts),
+    kind("matchers", Duration::ZERO, super::routing::contradictions),
+    kind("shared-id", Duration::ZERO, super::routing::shared_ids),
     kind(NO_PAST_POINTS, Duration::ZERO, lacking_past_points),
     kind("gap", Duration::ZERO, gaps),
     kind("behind", Duration::ZERO, lagging_tasks),
@@ -174,43 +173,6 @@ fn receivers(seen: &Observation<'_>) -> Vec<Symptom> {
             topic: Some(counters.topic.clone()),
             ..symptom(handler, text, remedy)
         }
-    });
-    found.collect()
-}
-
-fn mutings(seen: &Observation<'_>) -> Vec<Symptom> {
-    let found = seen.member.mutings.iter().map(|Silence { id, author, end, selector, .. }| {
-        let end = end.truncate(model::Duration::from_secs(1));
-        let text = format!("the silence {selector} by {author} mutes all rules until {end}");
-        let remedy = format!("end it with `kapacitor silence end {id}`");
-        symptom(format!("silence {id}"), text, &remedy)
-    });
-    found.collect()
-}
-
-fn unrouted_alerts(seen: &Observation<'_>) -> Vec<Symptom> {
-    let remedy = "check the topic name and each handler's match, or add a handler with \
-        `notify: {fallback: true}`";
-    let found = seen.member.unrouted.iter().map(|(topic, (example, count))| {
-        let others = if *count > 1 { format!(" and {} more", count - 1) } else { String::new() };
-        let text = format!("no handler on topic {topic} matches the alert {example}{others}");
-        Symptom {
-            count: *count,
-            topic: Some(topic.clone()),
-            ..symptom(format!("topic {topic}"), text, remedy)
-        }
-    });
-    found.collect()
-}
-
-fn shared_ids(seen: &Observation<'_>) -> Vec<Symptom> {
-    let remedy = "give each task its own .id(), for example one that starts with {{ .TaskName }}";
-    let found = seen.member.shared_ids.iter().map(|SharedId { tasks: [a, b], id }| {
-        let text = format!(
-            "tasks {a} and {b} both raise the alert {id}, so a recovery in one ends the other's \
-             incident"
-        );
-        symptom(format!("tasks {a} and {b}"), text, remedy)
     });
     found.collect()
 }

@@ -29,6 +29,7 @@ use super::kinds::KINDS;
 use super::losses::{Loss, Losses};
 use super::member_facts::{MemberFacts, connectivity, missing_tasks};
 use super::partitions::Partitions;
+use super::routing::find_contradictions;
 use super::silent_databases::Traffic;
 use super::{Halt, Problems};
 use crate::App;
@@ -78,6 +79,8 @@ pub(super) struct Audit {
     pub(super) tasks: Vec<(Str, Finding)>,
     /// Topic handlers that lack a section of the configuration, by subject.
     pub(super) handlers: Vec<(String, Finding)>,
+    /// Handlers and silences that can match nothing, by subject.
+    pub(super) contradictions: Vec<(String, notify::Contradiction)>,
     /// Tasks and the members that did not run them. Each check confirms these.
     pub(super) missing_tasks: Vec<(Str, Vec<(MemberId, Str)>)>,
     pub(super) disagreements: Vec<Disagreement>,
@@ -426,9 +429,12 @@ impl Observer {
             let specs: Vec<Str> = member.registers().handlers().cloned().collect();
             let members = member.cluster_view().members;
             let missing_tasks = missing_tasks(member, &members, &spread);
-            (members, missing_tasks, specs)
+            let now = clock::now();
+            let silences: Vec<_> =
+                member.silences().filter(|silence| now < silence.end).cloned().collect();
+            (members, missing_tasks, specs, silences)
         };
-        let (members, missing_tasks, specs) = app.member.look(facts).await?;
+        let (members, missing_tasks, specs, silences) = app.member.look(facts).await?;
 
         let tasks = app.tasks.select(|_, state| state.executing);
         let databases = tasks.iter().flat_map(|task| &task.dbrps).map(|dbrp| &*dbrp.db).collect();
@@ -465,6 +471,7 @@ impl Observer {
         Ok(tokio::task::block_in_place(|| Audit {
             two_sources,
             tasks: findings.collect(),
+            contradictions: find_contradictions(&specs, &silences),
             handlers: specs.into_iter().filter_map(handler).collect(),
             missing_tasks,
             disagreements: if members.len() < 2 {

@@ -28,6 +28,13 @@ impl PlannedHandler {
     }
 }
 
+/// Which parts of a handler were accepted before, perhaps by an earlier release.
+#[derive(Clone, Copy)]
+struct Stored {
+    options: bool,
+    matching: bool,
+}
+
 /// Returns the topic handlers that the cluster has.
 pub(crate) async fn current_handlers(
     tasks: &Tasks,
@@ -64,9 +71,14 @@ impl Plan<'_> {
         }
         self.source.check_owner(&new.id, old_owner)?;
 
-        let is_stored = old.is_some_and(|old| old.kind == new.kind && old.options == new.options)
-            || file.is_some_and(|file| file.before == Some(SeenFile::Content(file.hash)));
-        let handler = self.validate_handler(&Arc::new(new), old.is_some(), is_stored)?;
+        let is_same_file =
+            file.is_some_and(|file| file.before == Some(SeenFile::Content(file.hash)));
+        let stored = Stored {
+            options: is_same_file
+                || old.is_some_and(|old| old.kind == new.kind && old.options == new.options),
+            matching: is_same_file || old.is_some_and(|old| old.matching == new.matching),
+        };
+        let handler = self.validate_handler(&Arc::new(new), old.is_some(), stored)?;
         let is_new = old.is_none() || renamed.is_some();
         self.handlers.push(PlannedHandler { handler: handler.clone(), is_new, file });
         self.deleted_handlers.extend(renamed.map(HandlerSpec::name));
@@ -86,13 +98,11 @@ impl Plan<'_> {
 
     /// Checks a handler, and its author's permission. Errors hide the options of a file, which may
     /// be secrets. Those of the API have the words and the status codes of Kapacitor 1.8.
-    ///
-    /// `is_stored` means that its options were accepted before, perhaps by an earlier release.
     fn validate_handler(
         &self,
         spec: &Arc<HandlerSpec>,
         is_update: bool,
-        is_stored: bool,
+        stored: Stored,
     ) -> TaskResult<Handler> {
         let is_api = self.source == Source::Api;
         let mut valid = spec.validate();
@@ -122,8 +132,11 @@ impl Plan<'_> {
             _ => TaskError::Invalid(describe_error(spec, &error)),
         };
         let handler = Handler::compile(spec.clone()).map_err(invalid)?;
-        if !is_stored {
+        if !stored.options {
             handler.check_new().map_err(invalid)?;
+        }
+        if !stored.matching {
+            handler.check_new_match().map_err(invalid)?;
         }
 
         if let Err(denied) = self.right.check(self.right.needed_by(handler.action())) {
