@@ -87,3 +87,15 @@ async fn two_values_for_one_tag_are_refused_in_a_handler_and_a_silence() {
         assert!(answer.status == 400 && answer.text().contains("team=~"), "{}", answer.text());
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_rule_that_cannot_fire_is_refused_or_gets_a_note() {
+    let member = Daemon::start().await;
+    let overdue = r#"stream|from()|alert().crit(lambda: now() - "time" > 26h).topic('t')"#;
+    let answer = member.ask("POST", "/tasks", &task("a", overdue).to_string()).await;
+    assert!(answer.status == 400 && answer.text().contains("overdue backup"), "{}", answer.text());
+
+    let answer =
+        member.send("POST", "/tasks", &task("b", "stream|from()|alert().topic('t')")).await;
+    assert!(answer.headers["x-kapacitor-note"].contains("has no condition"), "{answer:?}");
+}

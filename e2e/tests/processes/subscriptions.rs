@@ -513,7 +513,7 @@ fn define_notes_a_field_that_the_measurement_lacks() {
         let task = json!({
             "id": format!("t{n}"),
             "dbrps": [{"db": "telegraf", "rp": "autogen"}],
-            "script": format!("stream|from().measurement('{measurement}')\n|{nodes}"),
+            "script": format!("stream|from().measurement('{measurement}')\n|{nodes}|log()"),
         });
         let answer = member.send("POST", "/tasks", &task).expect("defined");
         assert_eq!(answer.header("x-kapacitor-note"), expected, "{nodes}");
@@ -532,7 +532,7 @@ fn similar_definitions_share_their_queries_and_still_see_a_new_field() {
         let task = json!({
             "id": format!("t{n}"),
             "dbrps": [{"db": "telegraf", "rp": "autogen"}],
-            "script": format!("stream|from('cpu')|where(lambda: {field:?} > 0)"),
+            "script": format!("stream|from('cpu')|where(lambda: {field:?} > 0)|log()"),
         });
         let answer = member.send("POST", "/tasks", &task).expect("defined");
         assert_eq!(answer.header("x-kapacitor-note"), None, "{field}");

@@ -50,6 +50,21 @@ impl Template {
         chains.filter(|chain| chain[0].kind == TokenKind::Field).map(read).collect()
     }
 
+    /// Returns the first key with dots that follows a field. `.Tags.k8s.pod` gives `k8s.pod` for
+    /// `Tags`.
+    pub fn dotted_key(&self, field: &str) -> Option<String> {
+        let (tokens, _) = lex::tokens(&self.source);
+        let is_chained = |token: &lex::Token<'_>, next: &lex::Token<'_>| {
+            token.kind == TokenKind::Field
+                && next.kind == TokenKind::Field
+                && token.end() == next.at
+        };
+        let mut chains = tokens.chunk_by(is_chained);
+        let chain = chains.find(|chain| chain.len() > 2 && chain[0].text[1..] == *field)?;
+        let names: Vec<&str> = chain[1..].iter().map(|token| &token.text[1..]).collect();
+        Some(names.join("."))
+    }
+
     /// Renders the template.
     ///
     /// # Errors

@@ -24,6 +24,7 @@ mod parser;
 mod pattern;
 mod promql_advice;
 mod script_facts;
+mod time_operands;
 mod value;
 
 #[cfg(test)]

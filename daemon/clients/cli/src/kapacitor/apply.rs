@@ -91,11 +91,18 @@ async fn run(call: Call) -> CommandResult {
     let member = call.client()?;
     let applied = member.apply(&request, is_on("dry-run")).await.map_err(advise)?;
     let diffs: String = applied.changes.iter().map(diff).collect();
-    let mut out = diffs + &summary(&applied.changes, is_on("dry-run"));
+    let out = diffs + &summary(&applied.changes, is_on("dry-run"));
+    let mut output = Output { out, ..Output::notes(applied.notes) }.styled(line_style);
     if let Some((comparison, range)) = applied.comparison.zip(range) {
-        out = code_block(&out) + &test::impact::table(member, comparison, range).await?;
+        let table = test::impact::table(member, comparison, range).await?;
+        output.out = code_block(&output.out) + &table.text;
+        if table.lacks_data {
+            output.note +=
+                "Error: some tasks weren't run, because InfluxDB didn't return their data\n";
+            return Err(Failure::TestsFailed(output));
+        }
     }
-    Ok(Output { out, ..Output::notes(applied.notes) }.styled(line_style))
+    Ok(output)
 }
 
 /// Resources may lie beside the definitions of a folder, but not among them or in their place.

@@ -7,7 +7,7 @@
 
 pub(super) mod error_position;
 mod resource;
-mod script;
+pub(super) mod script;
 mod strays;
 
 #[cfg(test)]

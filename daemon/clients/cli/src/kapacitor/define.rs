@@ -9,6 +9,7 @@ use model::Dbrp;
 use serde::Deserialize;
 use serde_json::Value as Json;
 
+use super::check::script::likely_mistakes;
 use super::{compile, dbrp, error_excerpt};
 use crate::command::{Call, Command, CommandResult, Failure, Output};
 use crate::file;
@@ -104,7 +105,8 @@ async fn template(call: Call) -> CommandResult {
         client.create(&["templates"], &change).await
     };
     defined.map_err(|error| refused(&call, &change, error))?;
-    Ok(Output::default())
+    let notes = change.script.as_deref().and_then(|script| likely_mistakes(script).ok());
+    Ok(Output::notes(notes.unwrap_or_default()))
 }
 
 async fn handler(call: Call) -> CommandResult {

@@ -225,9 +225,10 @@ impl Alert {
         templates::Templates::parse(self, &jiff::tz::TimeZone::UTC).map(drop)
     }
 
-    /// The error of a template that names a field which alerts do not have.
-    pub(crate) fn unknown_template_field(&self) -> Option<String> {
-        templates::Templates::parse(self, &jiff::tz::TimeZone::UTC).ok()?.check_fields().err()
+    /// Advice for a template that names a field which alerts do not have, or cannot read its tag.
+    pub(crate) fn template_mistake(&self) -> Option<String> {
+        let templates = templates::Templates::parse(self, &jiff::tz::TimeZone::UTC).ok()?;
+        templates.check_fields().err().or_else(|| templates.dotted_tag())
     }
 
     pub(crate) fn outline(&self, node: Str) -> AlertOutline {

@@ -11,16 +11,17 @@ impl Plan {
     pub fn likely_mistakes(&self, program: &Program) -> Vec<String> {
         let expressions = || program.expressions().flat_map(Expr::walk);
         let mut found: Vec<_> = expressions().filter_map(constant_comparison).collect();
+        found.extend(expressions().filter_map(clock_reading));
         // Only `eval` can make a field that is a duration.
         if self.nodes.iter().all(|node| node.kind.label != "eval") {
             found.extend(expressions().filter_map(duration_comparison));
         }
         for node in &*self.nodes {
-            let unknown = node.get().and_then(Alert::unknown_template_field);
+            let in_template = node.get().and_then(Alert::template_mistake);
             let texts = self
                 .renamed_field(node)
                 .into_iter()
-                .chain(unknown)
+                .chain(in_template)
                 .chain(self.useless_expiry(node))
                 .chain(self.join_without_barrier(node));
             found.extend(texts.map(|text| (node.pos.line, text)));
@@ -49,6 +50,13 @@ fn constant_comparison(expr: &Expr) -> Option<(u32, String)> {
         let advice = format!("a field or tag needs double quotes: {name:?}");
         (expr.pos.line, format!("this compares two constants ({advice})"))
     })
+}
+
+fn clock_reading(expr: &Expr) -> Option<(u32, String)> {
+    let ExprKind::Call(call) = &expr.kind else { return None };
+    let text = "now() differs between members, so a cluster reports a disagreement (use \"time\", \
+                or see the overdue backup recipe in docs/recipes.md)";
+    (&*call.name == "now").then(|| (expr.pos.line, text.to_owned()))
 }
 
 fn duration_comparison(expr: &Expr) -> Option<(u32, String)> {
@@ -88,9 +96,11 @@ mod tests {
             (r#"|where(lambda: 1h >= "age")"#, Some(r#""age" cannot be compared with a duration"#)),
             (r#"|where(lambda: duration("expiry", 1s) < 14d)"#, None),
             (r#"|eval(lambda: "n" * 1s).as('age')|where(lambda: "age" > 1h)"#, None),
+            ("|where(lambda: hour(now()) > 8)", Some("now() differs between members")),
             ("|max('v').as('top')|sum('v')", Some(r#"is called "top", not "v""#)),
             (r#"|mean('v').as('v')|alert().crit(lambda: "v" > 1)"#, None),
             ("|alert().message('{{ .Labels.host }}')", Some("field Labels")),
+            ("|alert().id('{{ .Tags.k8s.pod }}')", Some(r#"write index .Tags "k8s.pod""#)),
             ("|alert().expire(1h)", Some("no effect without groupBy")),
             (".groupBy('host')|deadman(0.0, 1m).expire(1h)", None),
             (r#"|where(lambda: "v" > 1)|alert().crit(lambda: "v" > 2).expire(1h)"#, None),

@@ -48,7 +48,12 @@ impl<'a> Renderer<'a> {
         };
         let mut value = self.operand(term, dot, Arguments::default())?;
         self.locate(term.span);
-        for name in fields {
+        for (index, name) in fields.iter().enumerate() {
+            if args.count() == 0
+                && let Some(entry) = dotted_entry(&value, &term.fields[index..])
+            {
+                return Ok(entry);
+            }
             value = self.field(&value, name, dot, Arguments::default())?;
         }
         self.field(&value, last, dot, args)
@@ -165,4 +170,14 @@ impl<'a> Renderer<'a> {
             _ => wrong_type,
         }))
     }
+}
+
+/// Reads `.a.b` as the key `a.b` of a map that has no key `a`. That is how `join` names its fields.
+/// Tags are left out, because the IDs of existing alerts would change.
+fn dotted_entry<'a>(value: &Datum<'a>, names: &[Box<str>]) -> Option<Datum<'a>> {
+    let Datum::Value(Value::Map(map)) = value else { return None };
+    if map.contains_key(&**names.first()?) {
+        return None;
+    }
+    map.get(&names.join(".")).map(Datum::from)
 }

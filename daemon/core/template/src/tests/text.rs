@@ -1,7 +1,7 @@
 //! Text mode.
 
-use super::check_all;
-use crate::{Mode, Template};
+use super::{check_all, map};
+use crate::{Mode, Object, Template, Value};
 
 #[test]
 fn a_template_reports_which_fields_and_keys_it_reads() {
@@ -140,4 +140,23 @@ fn numbers_sizes_and_durations_are_humanized() {
     );
     let error = super::render(Mode::Text, "{{ humanize .Name }}");
     assert!(error.ends_with(r#"error calling humanize: "kiln" is not a number"#), "{error}");
+}
+
+#[test]
+fn a_field_of_a_join_needs_no_index() {
+    struct Joined;
+
+    impl Object for Joined {
+        fn fields(&self) -> &'static [&'static str] {
+            &["Fields"]
+        }
+
+        fn field(&self, _: &str) -> Option<Value> {
+            Some(Value::Map(map([("a.x", Value::Int(1)), ("a.b.x", Value::Int(2))])))
+        }
+    }
+
+    let text = "{{ .Fields.a.x }} {{ $.Fields.a.b.x }} {{ .Fields.b.x }}";
+    let template = Template::parse("message", text, Mode::Text).expect("valid");
+    assert_eq!(template.render(&Joined).as_deref(), Ok("1 2 <no value>"));
 }

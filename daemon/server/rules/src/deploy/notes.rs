@@ -13,19 +13,22 @@ use crate::inspect;
 use crate::inspect::findings::Finding;
 use crate::tasks::Tasks;
 
-/// Returns hints for the user who changed a task. With `asks_influxdb`, it checks the data in
-/// InfluxDB, too.
-pub async fn for_task(tasks: &Tasks, id: &str, asks_influxdb: bool) -> Vec<String> {
+/// Returns hints for the user who changed a task. If the task `is_redefined`, they include its
+/// defects, and what InfluxDB lacks for it.
+pub async fn for_task(tasks: &Tasks, id: &str, is_redefined: bool) -> Vec<String> {
     let Some((task, _)) = tasks.task(id) else { return Vec::new() };
-    if task.status == TaskStatus::Disabled && !asks_influxdb {
+    if task.status == TaskStatus::Disabled && !is_redefined {
         return firing_alerts::note_for_disabled(tasks, id).await.into_iter().collect();
     }
-    let findings = if asks_influxdb {
+    let findings = if is_redefined {
         findings_with_influxdb(tasks, &task).await
     } else {
         inspect::findings::examine(tasks, &task, None)
     };
     let mut notes: Vec<String> = findings.iter().map(ToString::to_string).collect();
+    if is_redefined {
+        notes.extend(inspect::findings::defects(tasks, &task).iter().map(ToString::to_string));
+    }
     if tasks.runner.cluster().align_windows
         && let Ok(checked) = tasks.check_script(&task)
     {

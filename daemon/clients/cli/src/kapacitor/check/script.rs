@@ -28,6 +28,7 @@ pub(super) fn check_template(script: &str) -> Result<(), Diagnostic> {
     if !program.udfs().is_empty() {
         return Ok(());
     }
+    program.check_time_operands(&BTreeMap::new())?;
     compile::template(script)?.check_templates().map_err(|error| at_property(&program, error.0))
 }
 
@@ -43,6 +44,7 @@ pub(super) fn check_task(
     }
     let plan = compile::task(script, vars)?;
     plan.check_nodes().map_err(|error| at_property(&program, error.0))?;
+    program.check_time_operands(vars)?;
     plan.check_new_handlers().map_err(|error| at_property(&program, error.0))?;
     // A query starts only if its database is one of the task's.
     if plan.task_type() == TaskType::Batch && plan.dbrps().is_empty() && dbrps.is_empty() {
@@ -82,6 +84,6 @@ fn chains(program: &Program) -> impl Iterator<Item = &Vec<Link>> {
     })
 }
 
-pub(super) fn likely_mistakes(script: &str) -> Result<Vec<String>, Diagnostic> {
+pub(in crate::kapacitor) fn likely_mistakes(script: &str) -> Result<Vec<String>, Diagnostic> {
     Ok(compile::template(script)?.likely_mistakes(&tick::parse(script)?))
 }

@@ -172,6 +172,19 @@ impl Templates {
         self.annotations.iter().try_for_each(|(_, annotation)| check(annotation, event, Some(text)))
     }
 
+    /// Advice if a template reads a tag with a dot in its name as `.Tags.a.b`.
+    pub(super) fn dotted_tag(&self) -> Option<String> {
+        let annotations = self.annotations.iter().map(|(_, text)| text);
+        let mut texts = [&self.id, &self.message, &self.details].into_iter().chain(annotations);
+        let name = texts.find_map(|text| match text {
+            Text::Template(template) => template.dotted_key("Tags"),
+            Text::Default | Text::Constant(_) => None,
+        })?;
+        Some(format!(
+            ".Tags.{name} can't read a tag with a dot in its name (write index .Tags {name:?})"
+        ))
+    }
+
     /// True if the point's group alone determines its id, so that the id need not be rendered.
     /// `usual` is the measurement of the node's first data.
     pub(super) fn group_determines_id(&self, point: PointView<'_>, usual: &Str) -> bool {

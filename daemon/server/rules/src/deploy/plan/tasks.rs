@@ -207,11 +207,14 @@ impl Plan<'_> {
             self.tasks.check_script(task)?.plan.check_nodes().map_err(script::invalid)?;
         }
 
-        // A stored script keeps running, even if one of its handlers would be rejected today.
+        // A stored script keeps running, even if it would be rejected today.
         let stored = self.tasks.task(&task.id);
         if stored.is_some_and(|(old, _)| old.script == task.script && old.vars == task.vars) {
             return Ok(());
         }
+        let program = tick::parse(&task.script).map_err(script::invalid)?;
+        let values = vars::from_json(&task.vars).unwrap_or_default();
+        program.check_time_operands(&values).map_err(script::invalid)?;
         self.tasks.check_script(task)?.plan.check_new_handlers().map_err(script::invalid)
     }
 
