@@ -207,14 +207,8 @@ impl Events {
         let queue = QueueId::new(event, &name.handler);
         let mut waiting = self.dedup.waiting_in(queue);
         let Some(only) = waiting.next().filter(|_| waiting.next().is_none()) else { return false };
-        // A member that returns can have an event that has expired on the others, along with its
-        // end, and can offer it to them.
-        let may_have_expired = || {
-            self.dedup.is_uncertain(queue)
-                || (self.delivery_timeout <= self.age_of(event)
-                    && self.states.topics().was_collected(topic, body.key()))
-        };
-        let has_waited = only.since + DELAY <= self.now.elapsed || may_have_expired();
+        // A member that returns can have an event that has expired on the others, along with its end.
+        let has_waited = only.since + DELAY <= self.now.elapsed || self.dedup.is_uncertain(queue);
         let is_outdated = |state: Arc<Event>| {
             (body.position < state.body.position && state.body.level != body.level)
                 || (state.body.level != Level::Ok && !sender.takes(&state))

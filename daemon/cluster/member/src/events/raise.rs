@@ -196,7 +196,15 @@ impl Events {
             && !self.dedup.is_done(&event, &name.handler)
             && self.states.position(&event.topic, event.body.key()) < event.body.position;
         let event = if is_new { self.collect(Event::clone(&event)) } else { event };
+        let queue = QueueId::new(&event, &name.handler);
+        // The state has passed the handlers here, so its event has expired if this queue lacks it.
+        let may_have_expired = !is_new
+            && self.dedup.waiting_in(queue).next().is_none()
+            && self.states.topics().was_collected(&event.topic, event.body.key());
         let added = self.enqueue(&event, vec![name.handler], Some(from));
+        if may_have_expired {
+            self.dedup.note_uncertain(queue);
+        }
         self.counters.offered += added as u64;
         if is_new {
             self.publish(&event);
