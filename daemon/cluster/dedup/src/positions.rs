@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use alert::{Level, Position};
+use alert::{Event, Level, Position};
 
 use crate::queue::QueueId;
 
@@ -38,6 +38,14 @@ impl Positions {
 
     pub(crate) fn level(&self, queue: QueueId) -> Option<Level> {
         self.entries.get(&queue)?.level
+    }
+
+    /// True if the last event that is done is this change, as another member has found it.
+    pub(crate) fn has_same_change(&self, queue: QueueId, event: &Event) -> bool {
+        event.same_change_from.is_some_and(|from| {
+            self.level(queue) == Some(event.body.level)
+                && (from..event.body.position.time).contains(&self.position(queue).time)
+        })
     }
 
     /// Moves a position forward. Returns false if it was already there or further.

@@ -503,6 +503,8 @@ impl Dedup {
     /// Marks a queue as done up to a position, and drops the events up to there.
     fn advance(&mut self, id: QueueId, to: Position) {
         let waiting = self.queues.get(&id).and_then(|queue| queue.events.get(&to));
+        // A farewell has the level of its alert, which isn't what the receiver gets.
+        let waiting = waiting.filter(|waiting| waiting.event.farewell().is_none());
         self.advance_with_level(id, to, waiting.map(|waiting| waiting.event.body.level));
     }
 

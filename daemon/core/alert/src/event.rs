@@ -41,6 +41,10 @@ pub struct Event {
     /// The time of the event that brought the alert to this level; `None` if this event did. Set by
     /// [`Topics::collect`](crate::Topics::collect).
     pub level_since: Option<Time>,
+    /// Set for a change of level that comes from a count by the clock. An event with that level from
+    /// this time on is the same change, which another member has found earlier.
+    #[serde(default)]
+    pub same_change_from: Option<Time>,
     /// The alerts that a message of a handler with `notify` is about. Each member composes its own
     /// messages, so this field is never stored or sent to other members.
     #[serde(skip)]
@@ -205,6 +209,7 @@ impl Event {
             group: None,
             is_refresh: false,
             is_unpublished: false,
+            same_change_from: None,
         }
     }
 

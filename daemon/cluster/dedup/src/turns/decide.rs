@@ -22,12 +22,13 @@ impl Dedup {
             let next = cluster.next(queue.events.get(&at).into_iter())?;
             (next.not_before <= now && !next.is_skipped).then_some(next)
         });
-        let Some(next) = overtaking.or_else(|| cluster.next(queue.events.values())) else {
+        let Some(mut next) = overtaking.or_else(|| cluster.next(queue.events.values())) else {
             if queue.sending.is_none() {
                 self.remove_queue(id);
             }
             return;
         };
+        next.is_skipped |= self.done.has_same_change(id, &next.event);
         if queue.sending.is_none() {
             self.total_size
                 .subtract(next.superseded.iter().filter_map(|at| queue.events.remove(at)));

@@ -289,7 +289,7 @@ impl Events {
 }
 
 pub(super) fn placed(event: &Event, position: Position) -> Event {
-    let mut event = Event { forced: None, ..event.clone() };
+    let mut event = Event { forced: None, same_change_from: None, ..event.clone() };
     Arc::make_mut(&mut event.body).position = position;
     event
 }

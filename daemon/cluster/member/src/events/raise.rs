@@ -5,9 +5,10 @@ use std::sync::Arc;
 
 use alert::{Body, Event, HandlerName, Level, Position, Reading};
 use dedup::{Message, Offer, Offerer, QueueId, Resumption};
-use model::{MemberId, Str};
+use model::{MemberId, Str, Time};
 use notify::{DeliveryRecord, DeliveryState, Route, Unpublished, Verdict};
 
+use super::delivery_order::DATA_LAG;
 use super::state_index::row_key;
 use super::{Effect, Events};
 use crate::output::{Output, Severity};
@@ -103,6 +104,8 @@ impl Events {
     /// already done, after a restart or when data is written again. Only in a cluster does that
     /// mean that another member has sent it.
     fn place(&self, event: &mut Event) {
+        // A published event keeps the time from its first topic, which has seen all its levels.
+        event.same_change_from = event.same_change_from.or_else(|| self.same_change_from(event));
         if let Some(position) = self.position_of_same_change(event) {
             Arc::make_mut(&mut event.body).position = position;
             return;
@@ -121,6 +124,19 @@ impl Events {
         if position != event.body.position {
             Arc::make_mut(&mut event.body).position = position;
         }
+    }
+
+    /// The earliest time at which another member may have found this change of a count. One that is
+    /// short of CPU starts its task late, or misses counts.
+    fn same_change_from(&self, event: &Event) -> Option<Time> {
+        let interval = event.body.count_interval.filter(|_| !self.order.is_only_sender())?;
+        // With `noRecoveries`, the state doesn't show a recovery between two such changes.
+        let lag = if event.body.data.recoverable { DATA_LAG.as_nanos() as i64 } else { 0 };
+        let earliest = event.body.position.time.minus(interval.max(model::Duration(lag)));
+        let state = self.states.last_event(&event.topic, event.body.key());
+        let last_change = state.and_then(|state| state.level_since);
+        let stored = self.states.position(&event.topic, event.body.key());
+        Some(earliest.max(last_change.unwrap_or(stored.time)))
     }
 
     /// The position at which another member has raised this change of level, one count earlier.

@@ -292,6 +292,31 @@ fn a_deleted_pager_resolves_its_incidents_when_it_is_back_within_a_day() {
     }
 }
 
+fn raise_counted(world: &mut World, level: Level) {
+    let count_interval = Some(model::Duration::from_secs(2));
+    raise_in(world, TOPIC, Body { count_interval, ..body(world, "x", level) });
+}
+
+#[test]
+fn a_counted_change_that_waits_during_a_move_reaches_the_new_receiver() {
+    let mut world = firing(3, "post a", Warning);
+    world.outcome = Outcome::Unavailable { text: "404".into() };
+    raise_counted(&mut world, Critical);
+    sent(&mut world);
+    world.outcome = Outcome::Delivered;
+    define(&mut world, 0, "h", "post b");
+    assert_eq!(sent(&mut world), "x OK to a, x CRITICAL to b");
+}
+
+#[test]
+fn a_counted_change_is_sent_again_after_a_recovery_that_the_handler_does_not_match() {
+    let mut world = firing(3, "post a level=CRITICAL", Level::Ok);
+    for level in [Critical, Level::Ok, Critical] {
+        raise_counted(&mut world, level);
+    }
+    assert_eq!(sent(&mut world), "x CRITICAL to a, x CRITICAL to a");
+}
+
 #[test]
 fn a_corrected_address_gets_the_waiting_alert_once() {
     for (members, feature) in [(1, ""), (3, ""), (1, " notify"), (3, " notify")] {
