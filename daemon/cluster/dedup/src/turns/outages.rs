@@ -350,7 +350,7 @@ impl Dedup {
     }
 
     /// True if the receiver may have an open incident for the alert of this queue.
-    pub(super) fn may_be_open(&self, id: QueueId) -> bool {
+    pub fn may_be_open(&self, id: QueueId) -> bool {
         let Some(queue) = self.queues.get(&id) else { return false };
         let continues =
             |event: &Event| event.previous != Level::Ok || event.body.level == Level::Ok;

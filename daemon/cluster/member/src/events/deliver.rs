@@ -32,13 +32,16 @@ impl Events {
                     self.dedup.ended(now, queue, true, &self.order);
                     return;
                 };
+                // Retries to a former receiver would hold up this alert's events for the new one.
+                let is_former = (self.handlers.active(&handler))
+                    .is_some_and(|active| active.destination() != sender.destination());
                 let persistence = match may_retry {
                     _ if event.farewell().is_some() => {
                         self.start_farewell(&handler, &sender, &event, may_retry)
                     }
                     _ if sender.events_expire() => Persistence::Expiring,
-                    true => Persistence::Retried,
-                    false => Persistence::OneAttempt,
+                    true if !is_former => Persistence::Retried,
+                    _ => Persistence::OneAttempt,
                 };
                 // A queue sends one event at a time, so its id is a unique key.
                 self.delivery.offer(now, &handler, queue.0, event, since, persistence);

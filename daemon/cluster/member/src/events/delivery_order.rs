@@ -383,8 +383,8 @@ impl Cluster for DeliveryOrder {
             match instance.filter(|instance| instance.version == event.version) {
                 Some(instance) if instance.progress.is_ready() && self.members[id] => Some(0),
                 Some(_) => Some(1),
-                // A replaced task still delivers the events that it raised.
-                None if inline => (*id == self.me && instance.is_some()).then_some(2),
+                // The members on which a task was replaced still deliver the events that it raised.
+                None if inline => instance.map(|_| 2),
                 None => Some(if self.members[id] { 2 } else { 3 }),
             }
         };
@@ -477,6 +477,9 @@ mod tests {
         assert_eq!(order_of("main:t:alert2", &all, &[(1, run(1, true))]), [1]);
         let replaced = order_of("main:t:alert2", &all, &[(0, run(2, true)), (1, run(1, true))]);
         assert_eq!(replaced, [1, 0], "for events raised before the task was replaced");
+        let everywhere: Vec<_> = (0..3).map(|n| (n, run(2, true))).collect();
+        let hashed = order_of("main:t:alert2", &all, &[0, 1, 2].map(|n| (n, run(1, true))));
+        assert_eq!(order_of("main:t:alert2", &all, &everywhere), hashed, "they still take turns");
     }
 
     #[test]

@@ -66,7 +66,11 @@ impl Events {
                 }) && self.firing_topics(event).is_empty()
             };
             let newest = self.dedup.waiting_in(queue).last().expect("it has an event").event;
-            let has_ended = newest.farewell().is_none() && has_ended(&newest);
+            // A pager gets an event that has left its `match` as the end of its incident.
+            let is_owed_end = self.dedup.may_be_open(queue)
+                && (self.handlers.for_event(handler, &newest))
+                    .is_some_and(|sender| sender.outgoing(&newest).body.level == Level::Ok);
+            let has_ended = newest.farewell().is_none() && !is_owed_end && has_ended(&newest);
             let timeout = self.delivery_timeout;
             self.dedup.expire(self.now.elapsed, queue, timeout, |_| has_ended, &self.order);
         }

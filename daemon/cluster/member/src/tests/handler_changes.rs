@@ -477,6 +477,29 @@ fn raise_by(world: &mut World, task: &str, id: &str, level: Level) {
     raise_in(world, &body.source.name().clone(), body);
 }
 
+/// Replaces the task `t` on all members.
+fn edit_script(world: &mut World, version: u64, old: &[&str], new: &[&str]) {
+    let node = |handlers: &[&str]| AlertTopics {
+        source: Source::for_node(None, "t", "alert2"),
+        is_anonymous: !handlers.is_empty(),
+        named: None,
+        category: Str::default(),
+        inhibits: Arc::default(),
+    };
+    for member in 0..world.nodes.len() {
+        let edit = TaskEdit {
+            id: "t".into(),
+            version,
+            inline: script("t", old),
+            alerts: vec![(node(old), Some(node(new)))],
+            out_of_reach: OutOfReach::new(|_, _| false),
+        };
+        world.input(member, Input::TaskStopped { id: "t".into(), deleted: false });
+        world.input(member, Input::TaskEdited(edit));
+        start_script(world, member, "t", version, new);
+    }
+}
+
 #[test]
 fn an_edit_of_a_script_moves_the_alerts_of_its_handlers() {
     for (old, new, expect) in [
@@ -493,26 +516,55 @@ fn an_edit_of_a_script_moves_the_alerts_of_its_handlers() {
             raise_by(&mut world, "t", "x", Critical);
             sent(&mut world);
 
-            let node = |handlers: &[&str]| AlertTopics {
-                source: Source::for_node(None, "t", "alert2"),
-                is_anonymous: !handlers.is_empty(),
-                named: None,
-                category: Str::default(),
-                inhibits: Arc::default(),
-            };
-            for member in 0..members {
-                let edit = TaskEdit {
-                    id: "t".into(),
-                    version: 2,
-                    inline: script("t", old),
-                    alerts: vec![(node(old), Some(node(new)))],
-                    out_of_reach: OutOfReach::new(|_, _| false),
-                };
-                world.input(member, Input::TaskStopped { id: "t".into(), deleted: false });
-                world.input(member, Input::TaskEdited(edit));
-                start_script(&mut world, member, "t", 2, new);
-            }
+            edit_script(&mut world, 2, old, new);
             assert_eq!(sent(&mut world), expect, "{old:?} becomes {new:?}, {members} members");
         }
     }
+}
+
+#[test]
+fn members_take_turns_with_the_backlog_of_an_edited_script() {
+    let mut world = World::cluster(3);
+    (0..3).for_each(|member| start_script(&mut world, member, "t", 1, &["post a"]));
+    world.run(15 * SECOND);
+    world.outcome = Outcome::Unavailable { text: "404".into() };
+    for level in [Warning, Critical, Level::Ok] {
+        raise_by(&mut world, "t", "x", level);
+    }
+    sent(&mut world);
+    world.outcome = Outcome::Delivered;
+    edit_script(&mut world, 2, &["post a"], &["post a"]);
+    assert_eq!(sent(&mut world), "x WARNING to a, x CRITICAL to a, x OK to a");
+}
+
+#[test]
+fn a_former_receiver_that_fails_does_not_delay_the_next_edit() {
+    let mut world = World::cluster(1);
+    start_script(&mut world, 0, "t", 1, &["post a"]);
+    world.run(15 * SECOND);
+    raise_by(&mut world, "t", "x", Warning);
+    world.respond = Some(Box::new(|_, _, handler| match &handler.spec().options["url"] {
+        url if url == "http://a" => Outcome::Failed { retryable: true, text: "503".into() },
+        _ => Outcome::Delivered,
+    }));
+    raise_by(&mut world, "t", "x", Critical);
+    world.run(10 * SECOND);
+    for (version, old, new) in [(2, "a", "b"), (3, "b", "c")] {
+        edit_script(&mut world, version, &[&format!("post {old}")], &[&format!("post {new}")]);
+        world.run(5 * SECOND);
+        assert!(requests(&mut world).contains(&(new.to_owned(), "x".into(), Critical)), "{new}");
+    }
+}
+
+#[test]
+fn an_end_that_waits_for_a_pager_is_kept_when_its_alert_ends_without_an_event() {
+    let mut world = firing(1, "pager a level=CRITICAL", Critical);
+    world.outcome = Outcome::Unavailable { text: "404".into() };
+    raise(&mut world, "x", Warning);
+    let quiet = Body { quiet: true, ..body(&world, "x", Level::Ok) };
+    raise_in(&mut world, TOPIC, quiet);
+    world.run(Duration::from_hours(2));
+    sent(&mut world);
+    world.outcome = Outcome::Delivered;
+    assert_eq!(sent(&mut world), "x OK to a");
 }
