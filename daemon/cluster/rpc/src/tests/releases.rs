@@ -76,6 +76,7 @@ fn what_earlier_releases_wrote_means_the_same() {
         alert::DefaultId { task: "t".into(), node, measurement, tags: Some(vec!["a".into()]) };
     let tasks = TaskList { behaviour: 1, default_ids: vec![rule], ..Default::default() };
     recording.check("default IDs", &tasks);
+    recording.check("counted change", &Event { same_change_from: Some(Time(1)), ..event() });
     expect_file!["recorded.txt"].assert_eq(recording.text());
 }
 
