@@ -45,7 +45,7 @@ impl Calls {
             }
             "groupByMeasurement" | "byMeasurement" => group_by(1),
             "info" | "warn" | "crit" | "where" => {
-                self.conditions = self.conditions.wrapping_add(call)
+                self.conditions = self.conditions.wrapping_add(call);
             }
             "tag" | "tags" | "idTag" | "levelTag" => self.sets_tags = true,
             "exclude" => group_by(call),
