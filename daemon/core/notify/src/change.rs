@@ -6,7 +6,7 @@
 
 use std::sync::Arc;
 
-use alert::{Event, Farewell, Level};
+use alert::{Event, Farewell, HandlerSpec, Level};
 
 use crate::Handler;
 
@@ -49,6 +49,14 @@ impl HandlerChange {
     pub fn is_move(&self) -> bool {
         let both = self.old.as_ref().zip(self.new.as_ref());
         both.is_some_and(|(old, new)| old.destination() != new.destination())
+    }
+
+    /// For the move of a handler with `notify`: the same move, as if it had sent plain events.
+    pub fn move_without_notify(&self) -> Option<Self> {
+        let old = self.old.as_ref().filter(|old| old.policy().is_some() && self.is_move())?;
+        let spec = HandlerSpec { notify: None, ..HandlerSpec::clone(old.spec()) };
+        let old = Handler::compile(Arc::new(spec)).ok()?;
+        Self::new(Some(Arc::new(old)), self.new.clone(), self.cause)
     }
 
     /// True if the new handler's receiver hasn't got alerts from this handler before.

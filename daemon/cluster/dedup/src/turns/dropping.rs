@@ -23,6 +23,8 @@ pub enum DropReason {
     Outdated,
     /// Too many events were waiting.
     Evicted,
+    /// This member doesn't have their handler.
+    Unsendable,
 }
 
 impl Dedup {
@@ -52,6 +54,17 @@ impl Dedup {
             self.drop_oldest(id, count, DropReason::Outdated);
             self.decide(id, cluster);
         }
+    }
+
+    /// Ends the delivery begun by [`Output::Start`], and leaves its event to the other members.
+    pub fn drop_unsendable(&mut self, now: Duration, id: QueueId, cluster: &impl Cluster) {
+        self.now = now;
+        let Some(queue) = self.queues.get(&id) else { return };
+        let sent = queue.sending.map(|sending| queue.events.range(..=sending.position).count());
+        if let Some(count @ 1..) = sent {
+            self.drop_oldest(id, count, DropReason::Unsendable);
+        }
+        self.decide(id, cluster);
     }
 
     /// True once [`Dedup::expire`] has found that a queue has been failing for the whole timeout.

@@ -9,6 +9,7 @@ use model::MemberId;
 use notify::{Attempt, End, Finished, Handler, Outcome, Persistence, Token};
 
 use super::group_messages::Context;
+use super::reports::placeholder;
 use super::{Effect, Events};
 use crate::output::Output;
 use crate::persist::Record;
@@ -29,7 +30,9 @@ impl Events {
             dedup::Output::Send(to, message) => self.effects.push_back(Effect::Send(to, message)),
             dedup::Output::Start { queue, handler, event, since, may_retry } => {
                 let Some(sender) = self.handlers.for_event(&handler, &event) else {
-                    self.dedup.ended(now, queue, true, &self.order);
+                    // A restart loses the handlers of a script's former version. Another member
+                    // may still have them.
+                    self.dedup.drop_unsendable(now, queue, &self.order);
                     return;
                 };
                 // Retries to a former receiver would hold up this alert's events for the new one.
@@ -222,8 +225,13 @@ impl Events {
             let holder = Some(other.name()).filter(|holder| has_new_key || holder != name)?;
             let state = self.states.last_event(&holder.topic, key)?;
             let group = GroupKey::new(&holder.topic, &holder.handler, key);
-            let reported = self.group_messages.reporter().report(group)?.level();
-            (reported.min(state.body.level) != Level::Ok && other.takes(&state)).then_some(holder)
+            let report = self.group_messages.reporter().report(group);
+            // The message for the new key may be on its way, and arrive before this end.
+            let queue =
+                QueueId::new(&placeholder(&holder.topic, key, self.now.wall), &holder.handler);
+            let is_told = report.is_some_and(|report| report.level() != Level::Ok)
+                || (has_new_key && self.delivery.is_running(&holder, queue.0));
+            (is_told && state.body.level != Level::Ok && other.takes(&state)).then_some(holder)
         })
     }
 

@@ -20,23 +20,26 @@ use super::{Effect, Events};
 /// name or another. So do the alerts for a new receiver.
 pub(super) const GRACE: Duration = Duration::from_secs(3);
 
-/// A receiver that keeps no incidents gets no farewell after this time, so that it isn't flooded.
+/// A receiver that keeps no incidents gets farewells for only this long, so that it isn't flooded.
 const MAX_TIME: Duration = Duration::from_mins(1);
 
-/// The handlers that have farewells, each with the destinations that have failed to take one.
+/// The handlers that have farewells. For each destination that has been tried on a best-effort basis,
+/// they have the time at which that effort ends.
 #[derive(Default)]
-pub(super) struct Farewells(BTreeMap<HandlerName, BTreeSet<Destination>>);
+pub(super) struct Farewells(BTreeMap<HandlerName, BTreeMap<Destination, Duration>>);
 
 impl Farewells {
     /// Gives the receivers of a handler that has changed again another chance.
     pub(super) fn begin(&mut self, name: &HandlerName) {
-        if let Some(failed) = self.0.get_mut(name) {
-            failed.clear();
+        if let Some(deadlines) = self.0.get_mut(name) {
+            deadlines.clear();
         }
     }
 
-    fn has_failed(&self, name: &HandlerName, destination: Destination) -> bool {
-        self.0.get(name).is_some_and(|failed| failed.contains(&destination))
+    /// The end of the effort for the receiver of the `old` handler. It begins with the first call.
+    fn deadline(&mut self, now: Duration, name: &HandlerName, old: &Handler) -> &mut Duration {
+        let deadline = if old.keeps_incidents() { Duration::MAX } else { now + MAX_TIME };
+        self.0.entry(name.clone()).or_default().entry(old.destination()).or_insert(deadline)
     }
 }
 
@@ -119,7 +122,7 @@ impl Events {
 
     /// What the receiver of the `old` handler gets, or else how the delivery ends.
     pub(super) fn compose_farewell(
-        &self,
+        &mut self,
         attempt: &Attempt,
         old: &Handler,
         farewell: Farewell,
@@ -129,11 +132,10 @@ impl Events {
         if farewell == Farewell::Outdated && !self.is_last_event(name, event) {
             return Err(skipped("a later event follows"));
         }
-        let is_owed = self.is_owed(name, old, event);
-        let limit =
-            if is_owed || old.keeps_incidents() { FAREWELL_TIME.to_std() } else { MAX_TIME };
-        let has_failed = !is_owed && self.farewells.has_failed(name, old.destination());
-        if *since + limit <= self.now.elapsed || has_failed {
+        let now = self.now.elapsed;
+        let is_given_up =
+            !self.is_owed(name, old, event) && *self.farewells.deadline(now, name, old) <= now;
+        if *since + FAREWELL_TIME.to_std() <= now || is_given_up {
             return Err(skipped("the receiver didn't accept it in time"));
         }
         let Some(policy) = old.policy() else { return Ok(old.outgoing(event)) };
@@ -192,7 +194,7 @@ impl Events {
         let is_final = *end != End::Cancelled;
         if let Some(old) = old.filter(|_| is_final) {
             if matches!(end, End::Postponed { .. } | End::GivenUp(_)) {
-                self.farewells.0.entry(name.clone()).or_default().insert(old.destination());
+                *self.farewells.deadline(self.now.elapsed, name, &old) = Duration::ZERO;
             }
             let new = self.handlers.active(name).cloned();
             let is_same_receiver = |new: &Arc<Handler>| new.destination() == old.destination();

@@ -9,6 +9,7 @@ use std::sync::Arc;
 
 use alert::{
     AnonymousTopic, Event, Farewell, Forced, GroupKey, HandlerName, HandlerSpec, Level, Position,
+    Report,
 };
 use dedup::QueueId;
 use model::{Duration, Str, Time};
@@ -158,10 +159,7 @@ impl Events {
         change: &HandlerChange,
         alerts: Vec<QueuedAlert>,
     ) {
-        let carried =
-            change.old.iter().map(|old| (name.handler.clone(), old.spec().to_json().into()));
-        let farewell =
-            Forced { inline: carried.collect(), farewell: Some(change.cause), is_outdated: false };
+        let farewell = farewell_of(name, change);
         self.farewells.begin(name);
         let had_notify = change.old.as_ref().is_some_and(|old| old.policy().is_some());
         for doubt in self.group_messages.take_doubts(name) {
@@ -171,8 +169,13 @@ impl Events {
         }
         let continued =
             if had_notify { self.end_groups(name, change, &farewell) } else { Vec::new() };
+        // No report lists an alert whose end has waited since before the handler had `notify`.
+        let earlier = change.move_without_notify().map(|plain| (farewell_of(name, &plain), plain));
         for alert in alerts {
-            self.follow_alert(name, change, &farewell, &alert);
+            match earlier.as_ref().filter(|_| !alert.is_state(&self.states)) {
+                Some((farewell, change)) => self.follow_alert(name, change, farewell, &alert),
+                None => self.follow_alert(name, change, &farewell, &alert),
+            }
         }
         // The handler has lost `notify`, so nothing would keep these reports true.
         for key in continued {
@@ -219,9 +222,7 @@ impl Events {
         let reporter = self.group_messages.reporter();
         let report = reporter.report(GroupKey::new(&name.topic, &name.handler, id));
         let certain = report.filter(|report| !report.is_uncertain);
-        let reported = certain.map_or(Level::Ok, alert::Report::level);
-        // A waiting event that doesn't begin its alert follows one that the receiver has.
-        let has_sent = self.dedup.done(queue) != Position::FIRST || !alert.waiting.is_empty();
+        let reported = certain.map_or(Level::Ok, Report::level);
         if change.resends(state, reported) && !alert.is_level_waiting() {
             last = last.next(last.time);
             let event = Event { previous: change.assumed_level(state), ..placed(state, last) };
@@ -230,8 +231,14 @@ impl Events {
                 self.order.introductions.add(self.now.elapsed, &event, &name.handler);
             }
             self.enqueue(&Arc::new(event), vec![name.handler.clone()], None);
-        } else if change.adopts(state) && is_told && has_sent {
-            self.merge_report(reporter.adopted_report(self.now.wall, name, state));
+        } else if change.adopts(state) && is_told {
+            // A waiting event that doesn't begin its alert follows one that the receiver has.
+            // Otherwise, the alert is older than the handler or than the task's last edit. Only a
+            // pager is then certain to have it.
+            let has_sent = self.dedup.done(queue) != Position::FIRST || !alert.waiting.is_empty();
+            let is_pager = change.old.as_ref().is_some_and(|old| old.keeps_incidents());
+            let report = reporter.adopted_report(self.now.wall, name, state);
+            self.merge_report(Report { is_uncertain: !has_sent && !is_pager, ..report });
         }
         if stored < last {
             self.advance_state(state, last);
@@ -286,6 +293,11 @@ impl Events {
         }
         continued
     }
+}
+
+fn farewell_of(name: &HandlerName, change: &HandlerChange) -> Forced {
+    let carried = change.old.iter().map(|old| (name.handler.clone(), old.spec().to_json().into()));
+    Forced { inline: carried.collect(), farewell: Some(change.cause), is_outdated: false }
 }
 
 pub(super) fn placed(event: &Event, position: Position) -> Event {

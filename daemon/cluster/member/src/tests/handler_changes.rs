@@ -2,6 +2,7 @@
 //! edited or deleted.
 
 mod default_ids;
+mod outages;
 mod published;
 mod random;
 mod shared_receivers;
