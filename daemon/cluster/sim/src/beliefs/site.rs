@@ -15,6 +15,7 @@ use serde_json::json;
 use tick::TaskType;
 
 use super::receivers::{Address, Belief, Subject};
+use crate::fleet::FLUSH_INTERVAL;
 use crate::host::{COLLECT_INTERVAL, Sample, rack_of};
 use crate::rules;
 
@@ -24,6 +25,8 @@ const ACTIVE_HOSTS: usize = 6;
 const TAGGED_HOST: usize = 1;
 /// [`Filter::Field`] rejects all points of this host.
 const FRUGAL_HOST: usize = 2;
+/// A point can overtake this many collections of another host.
+const OVERTAKEN: u32 = FLUSH_INTERVAL.end.as_secs().div_ceil(COLLECT_INTERVAL.as_secs()) as u32;
 
 pub(super) type Registers = Vec<(RegisterKey, Option<Str>)>;
 
@@ -159,13 +162,15 @@ impl Rule {
         }
     }
 
-    /// The level of each firing alert, by its ID. The hosts' points for one time arrive in any order,
-    /// so an alert is certain only of what one host has shown both at that time and just before.
+    /// The level of each firing alert, by its ID. One host's point can arrive a flush interval
+    /// after another's, so an alert is certain only of what one host has shown for that long.
     fn alerts(&self, measurements: &Measurements, at: Duration) -> BTreeMap<String, Level> {
         let mut alerts = BTreeMap::new();
         for host in 0..ACTIVE_HOSTS {
             let level_at = |at| self.level(host, measurements.sample(host, at));
-            let level = level_at(at).min(level_at(at.saturating_sub(COLLECT_INTERVAL)));
+            let earlier =
+                (1..=OVERTAKEN).map(|n| level_at(at.saturating_sub(COLLECT_INTERVAL * n)));
+            let level = earlier.fold(level_at(at), Level::min);
             if level == Level::Ok {
                 continue;
             }
