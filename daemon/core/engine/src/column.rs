@@ -62,7 +62,7 @@ codec!(Column { cells, runs, kept });
 
 /// The time of each point, and the bits of its value.
 #[derive(Clone, Default)]
-struct Cells(VecDeque<(Time, u64)>);
+pub(crate) struct Cells(pub(crate) VecDeque<(Time, u64)>);
 
 /// Consecutive points with the same tags and type. The type is `Nil` if their values do not fit a
 /// cell.
@@ -265,23 +265,36 @@ fn from_bits(kind: ValueKind, bits: u64) -> Option<Value> {
     }
 }
 
-/// Each time is written as the distance from the one before, which takes half the bytes.
+/// Each cell is written as the change of the step between times, and the bits in which its value
+/// differs from the one before. Both are small for a series that reports at regular intervals.
 impl Codec for Cells {
     fn encode(&self, to: &mut Encoder<'_>) {
+        to.add_version::<Self>();
+        let mut previous = self.0.front().map_or((Time(0), 0), |(time, _)| (*time, 0));
+        let mut previous_step = 0;
+        previous.0.encode(to);
         to.plain(&self.0.len());
-        let mut previous = 0;
-        for (Time(time), bits) in &self.0 {
-            to.plain(&(time.wrapping_sub(previous), bits));
-            previous = *time;
+        for &(time, bits) in &self.0 {
+            let (previous_time, previous_bits) = std::mem::replace(&mut previous, (time, bits));
+            let step = time.0.wrapping_sub(previous_time.0);
+            to.plain(&(step.wrapping_sub(previous_step), bits ^ previous_bits));
+            previous_step = step;
         }
     }
 
     fn decode(from: &mut Decoder<'_>) -> Decoded<Self> {
+        if let Some(read_earlier) = from.earlier_reader::<Self>() {
+            return read_earlier(from);
+        }
+        let mut previous = (from.read::<Time>()?, 0);
         let mut cells = from.list::<(Time, u64)>()?;
-        let mut previous = 0;
-        for (Time(time), _) in &mut cells {
-            *time = time.wrapping_add(previous);
-            previous = *time;
+        let mut step = 0_i64;
+        for cell in &mut cells {
+            let (Time(change), changed_bits) = *cell;
+            let (Time(previous_time), previous_bits) = previous;
+            step = step.wrapping_add(change);
+            *cell = (Time(previous_time.wrapping_add(step)), previous_bits ^ changed_bits);
+            previous = *cell;
         }
         Ok(Self(cells.into()))
     }

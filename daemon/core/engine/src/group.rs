@@ -219,7 +219,7 @@ pub(crate) struct Groups<S> {
     pieces: Vec<Piece<S>>,
     /// Slots in use, including those of removed groups.
     places: usize,
-    /// The position that [`Groups::entry`] returned last, from which the next one is guessed.
+    /// The position of the state that was last changed, from which the next one is guessed.
     last: usize,
 }
 
@@ -279,8 +279,10 @@ impl<S: Clone> Groups<S> {
         slot(&self.pieces, self.position(group)?).map(|(_, state)| state)
     }
 
+    #[inline]
     pub(crate) fn get_mut(&mut self, group: &Group) -> Option<&mut S> {
         let at = self.position(group)?;
+        self.last = at;
         self.slot_mut(at).as_mut().map(|(_, state)| state)
     }
 

@@ -12,6 +12,7 @@ pub(crate) mod alert;
 pub(crate) mod barrier;
 pub(crate) mod batch;
 mod change_detect;
+pub(crate) mod clocks;
 mod combine;
 pub(crate) mod deadman;
 mod default;

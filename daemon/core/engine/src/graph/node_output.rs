@@ -70,10 +70,16 @@ impl Out<'_> {
         let is_doubtful = is_partial && (has_run || self.sending() == Sending::Nothing);
         let was_partial = self.context.marks.is_partial;
         self.context.marks.is_partial |= is_partial;
-        let was_short = std::mem::replace(&mut self.context.is_short, is_short);
-        self.with_doubt(if is_doubtful { Doubt::Incomplete } else { Doubt::None }, emit);
-        self.context.is_short = was_short;
+        let doubt = if is_doubtful { Doubt::Incomplete } else { Doubt::None };
+        self.with_short(is_short, |out| out.with_doubt(doubt, emit));
         self.context.marks.is_partial = was_partial;
+    }
+
+    /// Sets [`Out::is_short`] for whatever `emit` emits.
+    pub(crate) fn with_short(&mut self, is_short: bool, emit: impl FnOnce(&mut Self)) {
+        let was_short = std::mem::replace(&mut self.context.is_short, is_short);
+        emit(self);
+        self.context.is_short = was_short;
     }
 
     /// True if nothing depends on the batches of a window that is filling. Computing them would be

@@ -287,6 +287,11 @@ impl Out<'_> {
         self.error(format_args!("dropped data from {}", series.explain()));
     }
 
+    /// Stops naming the series of a group as too far ahead, because the node follows their clock.
+    pub(crate) fn withdraw_ahead(&mut self, group: &Group) {
+        self.context.dropped.iter_mut().for_each(|dropped| dropped.withdraw_ahead(group.tags()));
+    }
+
     pub(crate) fn sending(&self) -> Sending {
         self.context.sending
     }

@@ -9,6 +9,7 @@
 mod barriers;
 mod matching;
 mod merge;
+mod short_sets;
 mod stalled;
 mod waiting;
 
@@ -21,7 +22,9 @@ use tick::{ArgType, Signature};
 use self::barriers::Barriers;
 use self::matching::Matching;
 use self::merge::Merger;
+pub(crate) use self::short_sets::ShortSets;
 pub use self::stalled::StalledInput;
+use super::clocks::Clocks;
 use super::{NodeDefinition, NodeKind, Property, RunningNode, StartContext, prefixes};
 use crate::graph::{Doubt, Out};
 use crate::group::Groups;
@@ -76,6 +79,11 @@ impl Join {
         }
     }
 
+    /// What the names of an input's fields begin with.
+    pub(crate) fn prefix(&self, input: usize) -> Option<String> {
+        Some(format!("{}{}", self.names.get(input)?, self.delimiter))
+    }
+
     /// Without lateness, the join waits for a group that an input has never had, as in the
     /// original.
     fn barriers(&self, start: &StartContext<'_>) -> Barriers {
@@ -117,6 +125,9 @@ impl NodeDefinition for Join {
             groups: Groups::default(),
             held: 0,
             doubts: vec![Doubt::None; self.inputs],
+            follows_clocks: start.lateness().0 > 0 && !start.plan.regroups_after(start.name),
+            clocks: Clocks::default(),
+            short_sets: ShortSets::default(),
         }))
     }
 }
@@ -213,11 +224,46 @@ struct JoinNode {
     held: usize,
     /// The doubt in the last message of each input.
     doubts: Vec<Doubt>,
+    /// False if all data from the far future is dropped.
+    follows_clocks: bool,
+    /// With `on`, by the groups of those tags.
+    clocks: Clocks,
+    short_sets: ShortSets,
 }
 
 impl JoinNode {
+    /// False for data from the far future, unless its group follows that clock.
+    fn accepts_time(&mut self, group: &Group, time: Time, out: &mut Out<'_>) -> bool {
+        let is_ahead = out.is_ahead(time);
+        if !is_ahead && self.clocks.is_empty() {
+            return true;
+        }
+        let group = &self.matching.as_mut().map_or_else(|| group.clone(), |all| all.on(group));
+        if !is_ahead {
+            self.clocks.remove(group);
+            return true;
+        }
+        if !self.follows_clocks || !out.acts_on_silence() {
+            return false;
+        }
+        if self.clocks.follows(group, time, out) {
+            return true;
+        }
+
+        let heads = match &self.matching {
+            Some(matching) => matching.marks(group),
+            None => self.groups.get(group).map_or(&[][..], |pending| &pending.heads),
+        };
+        let other_span = heads.iter().any(Option::is_some).then_some(Duration(0));
+        // The inputs overtake each other, so only one can show that the clock is steady.
+        out.input() == 0 && self.clocks.begin_following(group, time, other_span, out)
+    }
+
     fn receive(&mut self, group: &Group, time: Time, message: Message, out: &mut Out<'_>) {
         let time = time.round(self.join.tolerance);
+        if out.is_short() {
+            self.short_sets.add(group, time);
+        }
         let group = group.clone();
         let arrival = Arrival { time, input: out.input(), group, message };
         self.doubts[out.input()] = out.doubt();
@@ -262,7 +308,8 @@ impl JoinNode {
         }
         while let Some((time, set, go_on)) = pending.pop(force, &self.barriers) {
             self.held -= set.len();
-            self.merger.emit(&set, time, group, out);
+            let is_short = self.short_sets.includes(group, time, self.matching.as_mut());
+            out.with_short(is_short, |out| self.merger.emit(&set, time, group, out));
             if !go_on {
                 break;
             }
@@ -273,12 +320,20 @@ impl JoinNode {
 impl RunningNode for JoinNode {
     fn measure(&self, measurement: &mut Measurement) {
         self.groups.measure(measurement);
+        self.clocks.measure(measurement);
+        self.short_sets.measure(measurement);
         self.matching.iter().for_each(|matching| matching.measure(measurement));
     }
 
     fn save(&self) -> SavedFields {
         let matching = self.matching.as_ref().map(|matching| matching.state.clone());
-        vec![Box::new(self.groups.clone()), Box::new(self.held), Box::new(matching)]
+        vec![
+            Box::new(self.groups.clone()),
+            Box::new(self.held),
+            Box::new(matching),
+            Box::new(self.clocks.clone()),
+            Box::new(self.short_sets.clone()),
+        ]
     }
 
     fn restore(&mut self, from: &mut Decoder<'_>) -> Decoded<()> {
@@ -288,12 +343,14 @@ impl RunningNode for JoinNode {
         if let (Some(matching), Some(state)) = (&mut self.matching, state) {
             matching.state = state;
         }
+        self.clocks = from.read()?;
+        self.short_sets = from.read()?;
         Ok(())
     }
 
     fn point(&mut self, point: &GroupedPoint, out: &mut Out<'_>) {
         let time = point.point.time;
-        if out.is_ahead(time) {
+        if !self.accepts_time(&point.group, time, out) {
             out.report_ahead(&point.point.name, &point.point.tags, time);
             return;
         }
@@ -307,7 +364,7 @@ impl RunningNode for JoinNode {
     }
 
     fn batch(&mut self, batch: &Batch, out: &mut Out<'_>) {
-        if out.is_ahead(batch.tmax) {
+        if !self.accepts_time(&batch.group, batch.tmax, out) {
             out.report_ahead(&batch.name, batch.group.tags(), batch.tmax);
             return;
         }
@@ -331,6 +388,8 @@ impl RunningNode for JoinNode {
         if let Some(matching) = &mut self.matching {
             matching.delete(group, self.join.delete_all);
         }
+        self.clocks.remove(group);
+        self.short_sets.remove(group);
         out.delete_group(group);
     }
 

@@ -23,9 +23,9 @@ use model::{BatchPoint, Duration, Fields, Group, Str, Time};
 use tick::Signature;
 
 use self::buffer::{Columns, Emission, Held, WholePoints};
-pub(crate) use self::clocks::Clocks;
 pub(crate) use self::first_period::FirstPeriod;
 pub(crate) use self::silence::Watches;
+use super::clocks::Clocks;
 use super::{
     COUNTS, Edge, NodeDefinition, NodeKind, Property, Provides, RunningNode, StartContext, ensure,
 };
@@ -157,8 +157,13 @@ impl Window {
             count > 0,
             "window node must have either a non zero period or non zero period count",
         )?;
-        let node = CountWindow::<H> { window: *self, readings, has_run, ..CountWindow::default() };
-        Ok(Box::new(node))
+        Ok(Box::new(CountWindow::<H> {
+            window: *self,
+            readings,
+            has_run,
+            has_low_totals: start.lateness().0 > 0 && start.plan.judges_low_totals(start.name),
+            ..CountWindow::default()
+        }))
     }
 
     /// The next emission time after a message at `time`.
@@ -228,6 +233,22 @@ struct Buffer<H> {
 codec!(Buffer<H> { name, next, points });
 
 impl<H: Held> TimeWindow<H> {
+    /// A shortcut for nearly all points: adds one that is in order, and comes after the last batch of
+    /// its group and before the next. If it returns false, call [`Self::advance`].
+    #[inline]
+    fn add_to_open(&mut self, point: PointView<'_>, out: &Out<'_>) -> bool {
+        let is_usual = self.origin.is_some() && out.timing() == Timing::InOrder;
+        if is_usual
+            && !self.watches.is_closed(point.group)
+            && let Some(Buffer { next, points, .. }) = self.groups.get_mut(point.group)
+            && (next.minus(self.window.every)..*next).contains(&point.time)
+        {
+            points.add(point, &self.readings, &mut self.pattern);
+            return true;
+        }
+        false
+    }
+
     /// Handles a point, or a barrier if `point` is `None`. Returns true if that opens a window.
     fn advance(
         &mut self,
@@ -372,6 +393,9 @@ impl<H: Held> RunningNode for TimeWindow<H> {
         let is_doubtful = self.has_run && !self.is_full;
         for (group, buffer) in self.groups.iter() {
             let points = buffer.points.count();
+            let own_start = self.first_period.start_of(group);
+            let full_at = own_start.map(|start| start.plus(self.window.period)).or(full_at);
+            let is_doubtful = is_doubtful || own_start.is_some();
             let state = GroupState::TimeWindow { points, next: buffer.next, full_at, is_doubtful };
             visit(group.tags(), state);
         }
@@ -385,6 +409,9 @@ impl<H: Held> RunningNode for TimeWindow<H> {
         let point = grouped.view();
         if out.is_ahead(point.time) && !self.follow_clock(point.group, point.time, out) {
             out.report_ahead(point.name, point.tags, point.time);
+            return;
+        }
+        if self.add_to_open(point, out) {
             return;
         }
         self.close_before(point.group, point.time, out);
@@ -450,6 +477,8 @@ struct CountWindow<H> {
     is_full: bool,
     /// The value of [`crate::Settings::has_run`] when the window began to fill.
     has_run: bool,
+    /// An alert holds a level until the window of its group is full.
+    has_low_totals: bool,
 }
 
 #[derive(Clone)]
@@ -473,7 +502,7 @@ impl<H: Held> RunningNode for CountWindow<H> {
         let period = self.window.period_count as usize;
         for (group, ring) in self.groups.iter() {
             let points = ring.points.count().min(period);
-            let is_doubtful = ring.has_run && points < period;
+            let is_doubtful = (ring.has_run || self.has_low_totals) && points < period;
             let remaining = ring.remaining;
             visit(group.tags(), GroupState::CountWindow { points, period, remaining, is_doubtful });
         }

@@ -7,6 +7,7 @@ use tick::limit::Work;
 
 use super::{Plan, PlannedNode};
 use crate::node::alert::Alert;
+use crate::node::join::Join;
 
 /// The nodes that may lie between a window, its total and its alert.
 const PASSING: [&str; 5] = ["eval", "where", "default", "log", "http_out"];
@@ -15,42 +16,72 @@ impl Plan {
     /// For INFO, WARNING and CRITICAL: true if this alert node judges the count or sum of a window,
     /// and zero meets its condition.
     pub(crate) fn levels_at_zero(&self, name: &str) -> [bool; 3] {
-        let found = self.node_named(name).and_then(|alert| self.low_total(alert));
-        found.map_or([false; 3], |(_, levels)| levels)
+        self.node_named(name).and_then(|alert| self.low_totals(alert)).unwrap_or_default().1
     }
 
     /// True if an alert has [such a level](Self::levels_at_zero) for the window with this name.
     pub(crate) fn judges_low_totals(&self, name: &str) -> bool {
-        let mut found = self.nodes.iter().filter_map(|node| self.low_total(node));
-        found.any(|(window, levels)| *window.name == *name && levels.contains(&true))
+        let mut found = self.nodes.iter().filter_map(|node| self.low_totals(node));
+        found.any(|(windows, levels)| {
+            levels.contains(&true) && windows.iter().any(|window| *window.name == *name)
+        })
     }
 
-    /// The window whose total an alert node judges, and the levels that zero would give.
-    fn low_total(&self, node: &PlannedNode) -> Option<(&PlannedNode, [bool; 3])> {
+    /// The windows whose totals an alert node judges, and the levels that zero would give.
+    fn low_totals(&self, node: &PlannedNode) -> Option<(Vec<&PlannedNode>, [bool; 3])> {
         let alert = node.get::<Alert>()?;
-        let mut before = self.chain_before(node).filter(|node| !PASSING.contains(&node.kind.label));
-        before.next().filter(|total| matches!(total.kind.label, "count" | "sum"))?;
-        let window = before.next().filter(|window| window.kind.label == "window")?;
+        let input = self.chain_before(node).find(|node| !PASSING.contains(&node.kind.label))?;
+        let windows = self.totalled_windows(input, false);
+        if windows.is_empty() {
+            return None;
+        }
+
+        // A join may also have inputs that are no totals.
+        let mut others = Vec::new();
+        if let Some(join) = input.get::<Join>() {
+            for (index, id) in input.parents().iter().enumerate() {
+                if self.totalled_windows(&self.nodes[*id], false).is_empty() {
+                    others.extend(join.prefix(index));
+                }
+            }
+        }
         let levels = alert.conditions.each_ref().map(|condition| {
-            condition.as_ref().is_some_and(|lambda| holds_at_zero(&lambda.expr) == Some(true))
+            let holds = |lambda: &tick::Lambda| holds_at_zero(&lambda.expr, &others) == Some(true);
+            condition.as_ref().is_some_and(holds)
         });
-        Some((window, levels))
+        Some((windows, levels))
+    }
+
+    /// The windows whose count or sum is in the output of a node. `is_totalled` is true if a later
+    /// node computes that.
+    fn totalled_windows(&self, node: &PlannedNode, is_totalled: bool) -> Vec<&PlannedNode> {
+        let is_totalled = match node.kind.label {
+            "window" if is_totalled => return vec![&self.nodes[node.id]],
+            "count" | "sum" if !is_totalled => true,
+            label if label == "join" || PASSING.contains(&label) => is_totalled,
+            _ => return Vec::new(),
+        };
+        let parents = node.parents().iter().map(|id| &self.nodes[*id]);
+        parents.flat_map(|parent| self.totalled_windows(parent, is_totalled)).collect()
     }
 }
 
 /// Evaluates a condition with zero for each name. Returns `None` if that says nothing, as for a
-/// comparison of tags.
-fn holds_at_zero(condition: &Expr) -> Option<bool> {
-    let both = |left: &Expr, right: &Expr| [left, right].map(holds_at_zero).into_iter().flatten();
+/// comparison of tags, or of fields that begin with one of the `others`.
+fn holds_at_zero(condition: &Expr, others: &[String]) -> Option<bool> {
+    let both = |left: &Expr, right: &Expr| {
+        [left, right].map(|side| holds_at_zero(side, others)).into_iter().flatten()
+    };
     match &condition.kind {
-        ExprKind::Lambda(inner) => holds_at_zero(inner),
+        ExprKind::Lambda(inner) => holds_at_zero(inner, others),
         ExprKind::Binary { op: BinaryOp::And, left, right, .. } => both(left, right).min(),
         ExprKind::Binary { op: BinaryOp::Or, left, right, .. } => both(left, right).max(),
         _ => {
             let lambda = tick::Lambda { expr: condition.clone().into() };
             let code = Compiled::new(&lambda, Expected::Bool).ok()?;
             let names = code.references();
-            if names.iter().all(|name| &**name == "time") {
+            let is_other = |name: &str| others.iter().any(|prefix| name.starts_with(prefix));
+            if names.iter().all(|name| &**name == "time" || is_other(name)) {
                 return None;
             }
             let zone = jiff::tz::TimeZone::UTC;

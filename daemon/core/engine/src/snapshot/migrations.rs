@@ -11,10 +11,13 @@ mod tests;
 
 use super::versions::{Reader, Versioned, Versions};
 use super::{InputState, SnapshotTimes};
+use crate::column::Cells;
 use crate::last_seen::Seen;
 use crate::node::alert::{Repeats, SharedRepeats, WatchedGroups};
+use crate::node::clocks::Clocks;
+use crate::node::join::ShortSets;
 use crate::node::query::{CountedGroups, NextQuery};
-use crate::node::window::{Clocks, FirstPeriod, Watches};
+use crate::node::window::{FirstPeriod, Watches};
 use crate::order::{Lag, Laggards};
 use crate::source::KnownSources;
 
@@ -46,6 +49,8 @@ versioned! {
     WatchedGroups: "watched-groups", [format_20::read_absent];
     CountedGroups: "counted-groups", [format_20::read_absent];
     Laggards: "laggards", [format_20::read_absent];
+    ShortSets: "short-sets", [format_20::read_absent];
+    Cells: "cells", [format_20::read_cells];
 }
 
 /// The versions in a released format whose snapshots don't list them.

@@ -7,6 +7,7 @@ use model::{Duration, Str, Tags, Time};
 
 use super::Task;
 use crate::order::MAX_LATENESS;
+use crate::trace::tags_agree;
 
 /// The number of series that a task names.
 const MAX_NAMED: usize = 5;
@@ -231,6 +232,15 @@ impl Dropped {
             self.streaks.push(Streak { last: series.clone(), counted: series, minutes: 1 });
         }
         has_room
+    }
+
+    /// Forgets that the series with these tags were too far ahead. Their points stay counted.
+    pub(crate) fn withdraw_ahead(&mut self, tags: &Tags) {
+        let is_over = |series: &DroppedSeries| {
+            series.reason == DropReason::Ahead && tags_agree(tags, &series.tags)
+        };
+        self.streaks.retain(|streak| !is_over(&streak.last));
+        self.recent.retain(|series| !is_over(series));
     }
 
     /// The number of points and batches for each reason.

@@ -19,7 +19,7 @@ pub enum GroupState {
         next: Time,
         /// When the window will be full. `None` once it has emitted a whole period.
         full_at: Option<Time>,
-        /// Its batches change no level, because it is not full.
+        /// Its batches change no level, or raise none for a low total, because it is not full.
         is_doubtful: bool,
     },
     CountWindow {

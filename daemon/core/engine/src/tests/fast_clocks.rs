@@ -1,4 +1,4 @@
-//! Windows for hosts whose clocks are far ahead. See [`super::order`] for the notation.
+//! Windows and joins for hosts whose clocks are far ahead. See [`super::order`] for the notation.
 
 use std::collections::BTreeSet;
 
@@ -114,5 +114,33 @@ fn older_members_and_a_lateness_of_zero_drop_all_such_points() {
     for settings in [upgrading, super::settings()] {
         let writes = steady("a=1", 0..200, HOUR);
         assert_eq!(play_with(&settings, &format!("{BY_HOST}{SUM}"), &writes).0, "(20 ahead)");
+    }
+}
+
+#[test]
+fn a_join_for_each_host_follows_its_clock() {
+    let alert = r#"|alert().crit(lambda: "x.v" > 8).stateChangesOnly()"#;
+    let by_part = "stream|from().groupBy('host', 'part')";
+    for (first, on) in [(BY_HOST, ""), (by_part, ".on('host')")] {
+        let script = format!("{first}|join({BY_HOST}).as('x', 'y'){on}{alert}");
+        let writes = steady("a/p=1", 0..200, 0) + &steady("b/p=9", 0..200, HOUR);
+        assert_eq!(play(&script, &writes), format!("9@{} (12 ahead)", HOUR + 60), "{on}");
+    }
+}
+
+#[test]
+fn a_join_of_several_hosts_keeps_the_time_of_the_others() {
+    let script = format!("{ALL}|join({ALL}).as('x', 'y')");
+    let writes = steady("c=100", 0..900, HOUR) + &steady("a=1", 20..900, 0);
+    let results = play(&script, &writes);
+    assert!(results.ends_with("(180 ahead)") && !results.contains("100@"), "{results}");
+}
+
+#[test]
+fn a_host_is_no_problem_once_its_clock_is_followed() {
+    for (seconds, problems) in [(50, 1), (100, 0)] {
+        let writes = steady("a=1", 0..seconds, HOUR);
+        let (_, bench) = play_with(&ordered_settings(), &format!("{BY_HOST}{SUM}"), &writes);
+        assert_eq!(bench.task.dropped().lasting(bench.clock).count(), problems);
     }
 }

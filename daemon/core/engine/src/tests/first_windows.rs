@@ -1,9 +1,9 @@
 //! Which conditions wait until the window of a new task is full. See [`super::order`] for the
 //! notation.
 
-use super::order::{BY_HOST, START, at, line, play, play_with, steady};
+use super::order::{ALL, BY_HOST, START, at, line, play, play_with, steady};
 use super::{Bench, ordered_settings, settings};
-use crate::SnapshotOrigin;
+use crate::{GroupState, SnapshotOrigin};
 
 const WINDOW: &str = "|window().period(1m).every(20s).align()";
 
@@ -90,5 +90,51 @@ fn nothing_waits_with_older_members_or_a_lateness_of_zero() {
     for settings in [upgrading, settings()] {
         let (results, _) = play_with(&settings, &fewer_than(6), &steady("a=1", 0..100, 0));
         assert_eq!(results, "2@20 6@60");
+    }
+}
+
+#[test]
+fn a_total_is_held_behind_a_join() {
+    let total = |function| format!("{BY_HOST}{WINDOW}|{function}('v').as('x')");
+    for (other, condition, expect) in [
+        ("sum", r#""a.x" + int("b.x") < 12"#, ""),
+        ("sum", r#""a.x" < 7"#, "6@60"),
+        ("sum", r#""a.x" > 1"#, "2@20"),
+        ("mean", r#""a.x" < 6 AND "b.x" > 0.5"#, ""),
+        ("mean", r#""b.x" < 5"#, "2@20"),
+    ] {
+        let script = format!(
+            "{}|join({}).as('a', 'b')|alert().crit(lambda: {condition}).stateChangesOnly()",
+            total("count"),
+            total(other)
+        );
+        assert_eq!(play(&script, &steady("a=1", 0..100, 0)), expect, "{condition}");
+    }
+}
+
+#[test]
+fn a_joined_total_is_held_even_if_a_full_window_completes_its_set() {
+    let count = |host| format!(r#"{ALL}.where(lambda: "host" == '{host}'){WINDOW}|count('v')"#);
+    let script = format!(
+        r#"{}|join({}).as('a', 'b')|alert().crit(lambda: "b.count" < 6).stateChangesOnly()"#,
+        count("a"),
+        count("b")
+    );
+    let writes = steady("a=1", 5..145, -5) + &steady("b=1", 40..140, 0);
+    assert_eq!(play(&script, &writes), "");
+}
+
+#[test]
+fn a_window_tells_that_it_holds_a_level() {
+    for (seconds, expect) in [(50, Some(at(60))), (70, None)] {
+        let writes = steady("a=1", 0..seconds, 0);
+        let (_, bench) = play_with(&ordered_settings(), &fewer_than(6), &writes);
+        let mut held_until = None;
+        bench.task.visit_states(at(seconds), |_, _, state| {
+            if let GroupState::TimeWindow { full_at, is_doubtful: true, .. } = state {
+                held_until = full_at;
+            }
+        });
+        assert_eq!(held_until, expect);
     }
 }

@@ -112,7 +112,13 @@ impl Matching {
         group.dimensions().tags.len() > self.tags
     }
 
-    fn on(&mut self, group: &Group) -> Group {
+    /// The time of each input's last data, in a group of the `on` tags.
+    pub(super) fn marks(&self, on: &Group) -> &[Option<Time>] {
+        self.state.groups.get(on).map_or(&[][..], |state| &state.marks[..])
+    }
+
+    /// The group of the `on` tags that a group belongs to.
+    pub(super) fn on(&mut self, group: &Group) -> Group {
         self.grouper.group_of(false, &Str::default(), group.tags())
     }
 

@@ -61,6 +61,11 @@ impl FirstPeriod {
         is_short
     }
 
+    /// The first point of a group that has yet to have a whole window.
+    pub(super) fn start_of(&self, group: &Group) -> Option<Time> {
+        self.groups.get(group).copied()
+    }
+
     pub(super) fn rewind(&mut self, group: &Group, by: Duration) {
         if let Some(first) = self.groups.get_mut(group) {
             *first = first.minus(by);

@@ -91,3 +91,9 @@ fn a_snapshot_with_a_newer_part_is_refused_by_name() {
         assert_eq!(open(&bytes).err(), Some(expected));
     }
 }
+
+#[test]
+fn the_cells_of_a_released_window_keep_their_times_and_values() {
+    let Cells(cells) = read_first_version(&vec![(at(100), 7_u64), (at(10), 7), (at(-5), 9)]);
+    assert_eq!(cells, [(at(100), 7), (at(110), 7), (at(105), 9)]);
+}
