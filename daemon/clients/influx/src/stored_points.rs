@@ -8,6 +8,7 @@
 //! InfluxDB 1 understands, and adapts to refusals.
 
 mod keys;
+mod last_points;
 mod rows;
 mod select;
 mod shared_queries;

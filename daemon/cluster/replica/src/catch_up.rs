@@ -1,17 +1,21 @@
 //! Gives a task the past that it lacks, from InfluxDB: first the history of its new nodes, then the
-//! points of a gap.
+//! last values of sensors, then the points of a gap.
 //!
-//! Both run in virtual time, so that timers fire between the same points as they would have. A
+//! All run in virtual time, so that timers fire between the same points as they would have. A
 //! batch task reads no points, but makes the queries that fall due.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use engine::{Answer, READ_OVERLAP, Seen, Sending, SeriesKey, SnapshotOrigin, Task, Token, World};
+use engine::{
+    Answer, MAX_VALUE_AGE, READ_OVERLAP, Seen, Sending, SeriesKey, SnapshotOrigin, Task, Token,
+    World,
+};
 use model::{Duration, Point, Str, Time};
-use rustc_hash::FxHashMap;
+use rustc_hash::{FxHashMap, FxHashSet};
 
+use crate::fast_clocks::FastClocks;
 use crate::state::{CompiledTask, Missed, State};
 
 /// Points whose times are this close to each other are handled at the same virtual time.
@@ -67,10 +71,17 @@ enum Stage {
         had: Seen,
         /// See [`CompiledTask::lags`].
         lags: BTreeMap<Str, Duration>,
+        fast_clocks: FastClocks,
         has_points: bool,
         /// True if users are told that the task lacks history. False for a new task that reads all
         /// that it needs, because nobody expects it to alert before its series are old enough.
         reports_wait: bool,
+    },
+    /// See [`Task::take_last_values`].
+    LastValues {
+        past: Box<Task>,
+        /// The points of the slices so far.
+        found: Vec<Arc<Point>>,
     },
     Gap(Missed),
 }
@@ -146,6 +157,7 @@ impl CatchUp {
                 past: Box::new(past),
                 had: state.task.seen.clone(),
                 lags: compiled.lags.clone(),
+                fast_clocks: FastClocks::new(now),
                 has_points: false,
                 reports_wait: compiled.settings.has_run || lookback < state.task.lookback(),
             };
@@ -155,6 +167,17 @@ impl CatchUp {
         // There is no history to read, or no way to read it. The new nodes must stop asking for
         // one, because no member can copy the task while they do.
         state.task.take_past_points(None);
+        if state.task.lacks_last_values()
+            && let Ok(mut past) = compiled.start()
+        {
+            past.expect_last_values();
+            // The last value of a sensor with a fast clock is in the future.
+            let from = present.minus(MAX_VALUE_AGE);
+            let read = Read { from, until: present.plus(MAX_VALUE_AGE) };
+            let stage = Stage::LastValues { past: Box::new(past), found: Vec::new() };
+            return Some(Self { present, ..Self::new(stage, read, from, compiled) });
+        }
+        state.task.forgo_last_values();
         let mut missed = state.missed?;
 
         // The part of the gap that is too old to read is skipped. It is reported only if the task
@@ -211,23 +234,32 @@ impl CatchUp {
     /// The task that gets the points.
     pub(crate) fn task<'a>(&'a mut self, state: &'a mut State) -> &'a mut Task {
         match &mut self.stage {
-            Stage::PastPoints { past, .. } => past,
+            Stage::PastPoints { past, .. } | Stage::LastValues { past, .. } => past,
             Stage::Gap(_) => &mut state.task,
         }
     }
 
-    /// The second task of [`Stage::PastPoints`].
+    /// The second task, if the stage has one.
     pub(crate) fn past(&self) -> Option<&Task> {
         match &self.stage {
-            Stage::PastPoints { past, .. } => Some(past),
+            Stage::PastPoints { past, .. } | Stage::LastValues { past, .. } => Some(past),
             Stage::Gap(_) => None,
         }
     }
 
     pub(crate) fn past_mut(&mut self) -> Option<&mut Task> {
         match &mut self.stage {
-            Stage::PastPoints { past, .. } => Some(past),
+            Stage::PastPoints { past, .. } | Stage::LastValues { past, .. } => Some(past),
             Stage::Gap(_) => None,
+        }
+    }
+
+    /// See [`crate::Replica::needs_only_last_points`].
+    pub(crate) fn needs_only_last_points(&self) -> bool {
+        match &self.stage {
+            Stage::PastPoints { fast_clocks, .. } => fast_clocks.search().is_some(),
+            Stage::LastValues { .. } => true,
+            Stage::Gap(_) => false,
         }
     }
 
@@ -245,6 +277,9 @@ impl CatchUp {
         queued: impl Iterator<Item = &'a Arc<Point>>,
     ) {
         self.is_reading = false;
+        if self.take_fast_clocks(&slice) {
+            return;
+        }
         let points = match slice {
             Slice::Points(points) => points,
             Slice::Begins(time) => {
@@ -259,9 +294,15 @@ impl CatchUp {
             Slice::End => {
                 // The stage goes on until `step` has handled the points that still wait.
                 self.has_all = true;
+                self.take_last_points(state, queued);
                 return;
             }
         };
+
+        if let Stage::LastValues { found, .. } = &mut self.stage {
+            found.extend_from_slice(&points);
+            return;
+        }
 
         // The newest points may be both in InfluxDB and in the inbox.
         let first = points.first().map_or(Time(i64::MAX), |point| point.time);
@@ -297,7 +338,9 @@ impl CatchUp {
                 // The read begins before the gap in order to find late points, so the task has had
                 // some of its points. A live point is kept, so that it comes in order with those
                 // that were read. The task later skips its copy in the inbox.
-                Stage::Gap(_) => state.lacks(series, point.time).unwrap_or(true),
+                Stage::LastValues { .. } | Stage::Gap(_) => {
+                    state.lacks(series, point.time).unwrap_or(true)
+                }
             };
             if is_wanted {
                 self.points.push(Lacking { point: point.clone(), series, arrival, is_live });
@@ -313,15 +356,49 @@ impl CatchUp {
         }
     }
 
+    /// Returns true if the slice answers the search for them. The read then includes their points.
+    fn take_fast_clocks(&mut self, slice: &Slice) -> bool {
+        let Stage::PastPoints { fast_clocks, .. } = &mut self.stage else { return false };
+        match slice {
+            _ if fast_clocks.search().is_none() => return false,
+            Slice::Begins(_) | Slice::Failed(_) => return false,
+            Slice::Points(points) => fast_clocks.handle_points(points),
+            Slice::End => {
+                if let Some(skew) = fast_clocks.complete() {
+                    self.read.until = self.present.plus(skew).plus(SKEW_MARGIN);
+                }
+            }
+        }
+        true
+    }
+
+    /// A series that also has live points is left to those, which may be older than its last one.
+    fn take_last_points<'a>(
+        &mut self,
+        state: &State,
+        queued: impl Iterator<Item = &'a Arc<Point>>,
+    ) {
+        let Stage::LastValues { found, .. } = &mut self.stage else { return };
+        let points = &std::mem::take(found);
+        let live: FxHashSet<_> = queued.map(|point| SeriesKey::from_point(point)).collect();
+        for point in state.task.possible_sensors(points, self.present).into_iter().rev() {
+            let series = SeriesKey::from_point(&point);
+            if !live.contains(&series) {
+                self.points.push(Lacking { arrival: point.time, point, series, is_live: false });
+            }
+        }
+    }
+
     /// See [`Lacking::arrival`]. Returns `None` for a point that is not part of the read.
     fn arrival(&self, point: &Point, skew: Duration) -> Option<Time> {
         let (from, skew) = match &self.stage {
-            Stage::PastPoints { lags, .. } => {
+            Stage::PastPoints { lags, fast_clocks, .. } => {
                 let lag = lags.get(&point.name).copied().unwrap_or_default();
-                (self.usual_from.minus(lag), Duration(-lag.0))
+                let ahead = fast_clocks.part_of(SeriesKey::from_point(point), self.usual_from);
+                ahead.unwrap_or((self.usual_from.minus(lag), Duration(-lag.0)))
             }
             Stage::Gap(_) if skew.0 < 0 => (self.read.from, skew),
-            Stage::Gap(_) => (self.usual_from, skew),
+            Stage::LastValues { .. } | Stage::Gap(_) => (self.usual_from, skew),
         };
         let until = if skew.0 > 0 { self.read.until } else { self.present };
         (from..=until).contains(&point.time).then(|| point.time.minus(skew).min(self.present))
@@ -366,7 +443,11 @@ impl CatchUp {
                 return Progress::Waiting;
             }
             self.is_reading = true;
-            return Progress::Needs(self.read);
+            let search = match &self.stage {
+                Stage::PastPoints { fast_clocks, .. } => fast_clocks.search(),
+                Stage::LastValues { .. } | Stage::Gap(_) => None,
+            };
+            return Progress::Needs(search.unwrap_or(self.read));
         }
 
         // The virtual time stands still while a node waits for a response, such as that to a query.
@@ -375,7 +456,10 @@ impl CatchUp {
         }
 
         let reached = next.map_or(self.present, |(time, _)| time);
-        if let Some(due) = self.task(state).poll_timeout().filter(|due| *due <= reached) {
+        // Last values are too sparse for timers, and most nodes of the task never get them.
+        let is_continuous = !matches!(self.stage, Stage::LastValues { .. });
+        let timeout = self.task(state).poll_timeout().filter(|_| is_continuous);
+        if let Some(due) = timeout.filter(|due| *due <= reached) {
             let clock = self.advance(due, false, state, world);
             self.task(state).handle_timeout(clock, world);
         } else if let Some((time, is_live)) = next {
@@ -390,7 +474,9 @@ impl CatchUp {
             // The task must skip these points if they also come live.
             for Lacking { point, series, .. } in self.points.drain(self.points.len() - done..).rev()
             {
-                state.task.seen.add_read(series, point.time, clock);
+                if is_continuous {
+                    state.task.seen.add_read(series, point.time, clock);
+                }
             }
             if let Stage::PastPoints { has_points, .. } = &mut self.stage {
                 *has_points = true;
@@ -405,7 +491,7 @@ impl CatchUp {
     fn advance(&mut self, to: Time, is_live: bool, state: &mut State, world: &dyn World) -> Time {
         self.clock = self.clock.max(to);
         let sending = match &mut self.stage {
-            Stage::PastPoints { .. } => Sending::Nothing,
+            Stage::PastPoints { .. } | Stage::LastValues { .. } => Sending::Nothing,
             Stage::Gap(missed) => {
                 missed.since = missed.since.max(to);
                 missed.clock = self.clock;
@@ -449,13 +535,22 @@ impl CatchUp {
                 let is_unread = failure.is_some() || state.task.seen.is_fed_directly;
                 let since = match &past {
                     Some(past) => reports_wait.then(|| past.first_input().unwrap_or(read.from)),
-                    None => is_unread.then_some(read.until),
+                    None => is_unread.then_some(present),
                 };
                 if let Some(since) = since {
                     state.task.lack_points_before(since, now);
                 }
                 state.task.take_past_points(past);
                 read.from
+            }
+            // A failure is no gap: the task then judges each sensor at its next point.
+            Stage::LastValues { past, .. } => {
+                if failure.is_none() {
+                    state.task.take_last_values(*past, present, world);
+                }
+                state.task.forgo_last_values();
+                state.task.set_sending(Sending::All, now, world);
+                return None;
             }
             Stage::Gap(missed) => {
                 state.missed = None;

@@ -13,6 +13,7 @@
 
 mod catch_up;
 mod contact;
+mod fast_clocks;
 mod inbox;
 mod lag;
 mod replica;

@@ -185,6 +185,8 @@ pub(crate) struct NodeInfo {
     quiet: bool,
     /// The node has no state from earlier, and may still get its history.
     pub(crate) is_empty: bool,
+    /// See [`crate::Task::lacks_last_values`].
+    pub(crate) lacks_last_values: bool,
     /// Messages received.
     pub(crate) collected: u64,
     /// The wall-clock time of the last message that the node received or, for `stats`, counted.

@@ -72,8 +72,9 @@ pub use snapshot::{Snapshot, SnapshotError, SnapshotOrigin, SnapshotTimes};
 pub use tag_filter::TagFilter;
 pub use task::{
     ActiveAlert, Agreement, ClockStep, DropReason, Dropped, DroppedSeries, EdgeStats, Failure,
-    GroupState, LastData, NoSideloads, NodeActivity, NodeError, NodeOutline, NodeStats, Outage,
-    Settings, Shed, Sideload, Sideloads, Task, TaskInput, TaskStats, World,
+    GroupState, LAST_POINTS, LastData, MAX_AHEAD, MAX_VALUE_AGE, NoSideloads, NodeActivity,
+    NodeError, NodeOutline, NodeStats, Outage, Settings, Shed, Sideload, Sideloads, Task,
+    TaskInput, TaskStats, World,
 };
 pub use task_index::{Filter, Index, Matches, TaskKey};
 pub use trace::{NodeTrace, Test, tags_agree};

@@ -39,7 +39,7 @@ const COARSEST_PRECISION: Duration = Duration::from_secs(1);
 const UPLOAD: Duration = Duration::from_secs(1);
 
 /// A sampled series is *overdue* once it has missed this many reports.
-const MISSED_REPORTS: i64 = 3;
+pub(crate) const MISSED_REPORTS: i64 = 3;
 
 /// An overdue series is remembered for this long, beyond the times in the script.
 const REMEMBERED: Duration = Duration::from_secs(600);
@@ -111,6 +111,9 @@ pub(crate) struct Source {
     delay: Duration,
     /// True if one of its groups has another series.
     has_siblings: bool,
+    /// Caches the key of its group, if that has another series and the task has only one grouping.
+    #[serde(skip)]
+    whole: Option<SeriesKey>,
 }
 
 plain_codec!(Source);
@@ -126,6 +129,7 @@ impl Source {
             resumed: time,
             delay: now.since(time),
             has_siblings: false,
+            whole: None,
         }
     }
 
@@ -147,7 +151,7 @@ impl Source {
         let step = time.since(self.newest);
         let [ties, previous_ties] = self.ties;
         if step.0 > 0 {
-            if time > self.overdue_at() {
+            if step > self.rhythm.step && time > self.overdue_at() {
                 self.resumed = time;
             }
             // Coarse timestamps make the steps of a busy log even, but its points per step vary.
@@ -238,6 +242,15 @@ impl Sources {
         Self { known: KnownSources::default(), groupings, lateness, span, max_series }
     }
 
+    /// For [`Self::note_stored`].
+    pub(crate) fn for_stored_points() -> Self {
+        Self::new(Vec::new(), Duration(0), Duration(i64::MAX), usize::MAX)
+    }
+
+    pub(crate) fn forget_nothing(&mut self) {
+        self.span = Duration(i64::MAX);
+    }
+
     /// Records a point of the task's input.
     #[inline]
     pub(crate) fn note(&mut self, point: &Point, now: Time) {
@@ -246,7 +259,10 @@ impl Sources {
             return;
         }
         let series = SeriesKey::from_point(point);
-        if self.add(series, &point.name, point.time, now) {
+        let (has_groups, whole) = self.add(series, &point.name, point.time, now);
+        if let Some(whole) = whole.and_then(|key| self.known.series.get_mut(&key)) {
+            whole.add(point.time, now, self.lateness);
+        } else if has_groups {
             self.add_to_groups(series, point, now);
         }
     }
@@ -256,18 +272,24 @@ impl Sources {
         self.add(series, name, time, time);
     }
 
-    /// Returns true if the series is new, or has siblings.
+    /// Returns true if the series is new or has siblings, and [`Source::whole`].
     #[inline]
-    fn add(&mut self, series: SeriesKey, name: &Str, time: Time, now: Time) -> bool {
+    fn add(
+        &mut self,
+        series: SeriesKey,
+        name: &Str,
+        time: Time,
+        now: Time,
+    ) -> (bool, Option<SeriesKey>) {
         let Some(source) = self.known.series.get_mut(&series) else {
-            return self.add_series(series, time, now);
+            return (self.add_series(series, time, now), None);
         };
         let is_newest = source.add(time, now, self.lateness);
-        let Source { rhythm, has_siblings, .. } = *source;
+        let Source { rhythm, has_siblings, whole, .. } = *source;
         if is_newest && rhythm.comparisons < CONCLUSIVE_STEPS {
             self.add_early_step(name, rhythm.step);
         }
-        has_siblings
+        (has_siblings, whole)
     }
 
     #[inline(never)]
@@ -287,8 +309,13 @@ impl Sources {
                 all.insert(group, whole);
                 only_series.remove(&group);
             }
-            all.entry(series).and_modify(|source| source.has_siblings = true);
-            all.entry(group).and_modify(|whole| _ = whole.add(point.time, now, self.lateness));
+            if let Some(source) = all.get_mut(&series) {
+                source.has_siblings = true;
+                source.whole = Some(group).filter(|_| self.groupings.len() == 1);
+            }
+            if let Some(whole) = all.get_mut(&group) {
+                whole.add(point.time, now, self.lateness);
+            }
         }
     }
 
@@ -346,6 +373,14 @@ impl Sources {
             || whole.rhythm.is_even()
             || (is_young && self.known.measurements.get(name).is_some_and(Rhythm::is_even));
         Some(Description { own, whole, is_sampled })
+    }
+
+    /// True if a series of the measurement `name` is sampled at a shorter interval than this.
+    pub(crate) fn is_sampled_within(&self, series: SeriesKey, name: &Str, limit: Duration) -> bool {
+        let own = self.known.series.get(&series).map(|source| &source.rhythm);
+        let conclusive = own.filter(|rhythm| rhythm.comparisons >= FEW_STEPS);
+        let rhythm = conclusive.or_else(|| self.known.measurements.get(name));
+        rhythm.is_some_and(|rhythm| rhythm.is_even() && rhythm.step < limit)
     }
 
     /// Adds the series that only the task's history has had.

@@ -15,6 +15,7 @@ mod explain;
 mod failure;
 mod forget;
 mod inherit_state;
+mod last_values;
 mod lookback;
 mod outage;
 mod outline;
@@ -42,6 +43,7 @@ pub use self::explain::{ActiveAlert, GroupState};
 pub(crate) use self::failure::FailedMessages;
 pub use self::failure::{Failure, NodeError};
 pub(crate) use self::forget::NoTopics;
+pub use self::last_values::{LAST_POINTS, MAX_VALUE_AGE};
 pub use self::outage::Outage;
 pub use self::outline::{NodeActivity, NodeOutline};
 pub use self::settings::{NoSideloads, Settings, Sideload, Sideloads};
@@ -71,7 +73,7 @@ const MAX_WAITING: usize = 1_000;
 
 /// How far ahead of the clock a point's time is still trusted. A later time, from a host with a
 /// wrong clock, would stall windows and joins until that time.
-pub(crate) const MAX_AHEAD: Duration = Duration::from_secs(600);
+pub const MAX_AHEAD: Duration = Duration::from_secs(600);
 
 /// Where a task gets its data.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -187,6 +189,7 @@ impl Task {
         slots.sort_by_key(|slot| slot.info.id);
         for (slot, gets_silence) in slots.iter_mut().zip(plan.gets_silence()) {
             slot.info.gets_silence = gets_silence;
+            slot.info.lacks_last_values = plan.needs_last_values(slot.info.id, settings);
         }
         Ok(Self {
             plan: plan.clone(),

@@ -27,6 +27,7 @@ mod influxdb_out;
 mod inhibition;
 mod inputs;
 mod k8s_autoscale;
+mod last_values;
 mod levels;
 mod library;
 mod life_cycle;

@@ -27,6 +27,8 @@ pub(super) struct Select {
     pub(super) layout: Layout,
     /// Asks each slice only for its newest rows, and begins with the newest slice.
     pub(super) only_latest: bool,
+    /// The number of those rows in each series.
+    pub(super) latest_rows: usize,
     /// The slices that are still to be queried, the next one last.
     slices: Vec<Range<Time>>,
     is_sliced: bool,
@@ -47,6 +49,7 @@ impl Select {
             is_condition_optional: false,
             layout: Layout::ByTime,
             only_latest: false,
+            latest_rows: 1,
             slices: vec![times.clone()],
             is_sliced: false,
             response: None,
@@ -122,7 +125,7 @@ impl Select {
             statement.push_str(" GROUP BY *");
         }
         if self.only_latest {
-            statement.push_str(" ORDER BY time DESC LIMIT 1");
+            statement.extend([" ORDER BY time DESC LIMIT ", &self.latest_rows.to_string()]);
         }
         statement
     }

@@ -37,8 +37,9 @@ impl Replica {
 
         let now = Instant::from(now);
         let lacks_past = self.state.missed.is_some() || self.state.task.lookback().0 > 0;
-        if self.compiled.catch_up.0 > 0 && lacks_past {
-            let was_down = has_lost_state || self.state.missed.is_some_and(Missed::was_down);
+        if self.compiled.catch_up.0 > 0 && (lacks_past || self.state.task.lacks_last_values()) {
+            let was_down =
+                lacks_past && (has_lost_state || self.state.missed.is_some_and(Missed::was_down));
             if was_down {
                 self.request_polls();
             }
@@ -113,6 +114,13 @@ impl Replica {
             _ => None,
         };
         past.unwrap_or(&mut self.state.task).shed(now.wall, shed, world)
+    }
+
+    /// True if the open [`Output::Read`] may leave out all but the [`engine::LAST_POINTS`] of each
+    /// series.
+    pub fn needs_only_last_points(&self) -> bool {
+        let Phase::CatchingUp(phase) = &self.phase else { return false };
+        phase.stage.as_ref().is_some_and(CatchUp::needs_only_last_points)
     }
 
     /// Handles the outcome of an [`Output::Read`].

@@ -4,6 +4,7 @@
 mod deadman;
 mod forgotten;
 mod limits;
+mod new_rules;
 mod polling;
 mod repeats;
 mod writers;

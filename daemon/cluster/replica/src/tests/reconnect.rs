@@ -84,8 +84,11 @@ fn the_events_from_the_past_points_of_a_stand_in_can_be_withdrawn() {
         assert!(cluster.hosts[0].replica.is_catching_up());
         assert_eq!(cluster.hosts[0].confirmations, [Pending]);
 
-        cluster.hosts[0].replica.handle_slice(Slice::End);
-        cluster.run(SECOND / 2);
+        // The search for fast clocks, and then the history.
+        for _ in 0..2 {
+            cluster.hosts[0].replica.handle_slice(Slice::End);
+            cluster.run(SECOND / 4);
+        }
         cluster.cut.clear();
         cluster.write(2, &[0, 1]);
         assert_eq!(cluster.hosts[0].confirmations, [Pending, Replaced]);

@@ -286,6 +286,19 @@ impl Alert {
         self.delay.max(self.keep).unwrap_or_default()
     }
 
+    /// True if one point can set a level that lasts, and that isn't sent again for each point.
+    pub(crate) fn reports_states(&self, settings: &crate::Settings) -> bool {
+        (self.state_changes_only || settings.sections.state_changes_only()) && !self.is_endless()
+    }
+
+    /// True if the same points raise the same levels as in `other`.
+    pub(crate) fn judges_like(&self, other: &Self) -> bool {
+        let texts = |alert: &Self| {
+            alert.conditions.each_ref().map(|condition| condition.as_ref().map(Lambda::to_string))
+        };
+        self.delay == other.delay && texts(self) == texts(other)
+    }
+
     /// True if a condition may hold for a low value, such as a count of zero.
     pub(crate) fn has_lower_limit(&self) -> bool {
         use tick::ast::BinaryOp::{Equal, Less, LessEqual, NotEqual};

@@ -99,6 +99,22 @@ impl Plan {
         })
     }
 
+    /// True if this node is an alert whose level depends only on the last value of a sensor, however
+    /// old that is.
+    pub(crate) fn needs_last_values(&self, id: usize, settings: &Settings) -> bool {
+        let node = &self.nodes[id];
+        let holds = |before: &PlannedNode| {
+            (HOLDING.contains(&before.kind.label) || before.kind.label == "barrier")
+                && !before.has_stateful_lambda
+        };
+        node.get::<Alert>().is_some_and(|alert| alert.reports_states(settings))
+            && !node.has_stateful_lambda
+            && self.chain_before(node).all(holds)
+            && self.chain_before(node).last().is_some_and(|root| root.kind.label == "stream")
+            && self.lateness(settings).0 > 0
+            && self.agents().is_empty()
+    }
+
     fn closes_without_points(&self, node: &PlannedNode) -> bool {
         let is_positive = |time: Option<Duration>| time.is_some_and(|time| time.0 > 0);
         node.kind.label == "window"

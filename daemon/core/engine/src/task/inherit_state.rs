@@ -7,8 +7,8 @@ use model::Time;
 use super::Task;
 use crate::graph::{Sending, Slot};
 use crate::node::alert::{Alert, AlertNode};
-use crate::plan::Lookback;
 use crate::plan::fingerprint::Continued;
+use crate::plan::{Lookback, Plan};
 use crate::snapshot::{InputState, Resumption, Snapshot, SnapshotOrigin, SnapshotTimes};
 use crate::split_points::SplitPoints;
 use crate::{World, snapshot};
@@ -78,8 +78,12 @@ impl Task {
                     if (has_new_filter || is_watching) && !alert.is_deadman() {
                         node.watch_rejections(filters, &|tags| is_excluded(name, tags));
                     }
-                    // A condition whose calls have changed has lost the readings of its `rate`.
                     let new = &self.plan.nodes[id];
+                    slot.info.lacks_last_values &= old.graph.slots[old_id].info.lacks_last_values
+                        || !new.get::<Alert>().is_some_and(|new| new.judges_like(alert))
+                        || parent(&self.plan, id).and_then(|id| predecessors[id])
+                            != parent(&old.plan, old_id);
+                    // A condition whose calls have changed has lost the readings of its `rate`.
                     slot.info.is_empty |= new.rate_period > Some(model::Duration(0))
                         && new.get().map(Alert::function_calls) != Some(alert.function_calls());
                 }
@@ -141,4 +145,9 @@ impl Task {
     pub fn is_waiting(&self) -> bool {
         self.graph.slots.iter().any(Slot::is_busy)
     }
+}
+
+/// The id of the node that feeds this one.
+fn parent(plan: &Plan, id: usize) -> Option<usize> {
+    Some(plan.chain_before(&plan.nodes[id]).next()?.id)
 }

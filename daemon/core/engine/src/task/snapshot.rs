@@ -55,6 +55,7 @@ impl Task {
             }
             slot.restore(&mut from)?;
             slot.info.is_empty = empty_nodes.contains(&id);
+            slot.info.lacks_last_values &= slot.info.is_empty;
         }
         let resumption = Resumption { origin, taken: times.taken, now, groups: &from.groups };
         self.resume(&resumption);

@@ -49,6 +49,8 @@ pub struct Reader {
     attempts: Attempts,
     short: Lane,
     long: Lane,
+    /// For [`Request::only_last`], so that a new threshold waits for no history.
+    last: Lane,
 }
 
 /// The requests for the next round, at most one for each task. A lane runs one round, and so one
@@ -61,6 +63,8 @@ struct Lane {
 
 struct Request {
     read: Read,
+    /// Only the last few points of each series are needed.
+    only_last: bool,
     /// The points from this time on are read regardless of their number.
     usual_from: Time,
     dbrps: Arc<[Dbrp]>,
@@ -78,7 +82,14 @@ impl Reader {
     pub fn new(influxdbs: Arc<InfluxDbs>, memory_limit: usize, attempts: Attempts) -> Self {
         let slice_points =
             (memory_limit / BYTES_PER_SLICE_POINT).clamp(MIN_SLICE_POINTS, MAX_SLICE_POINTS);
-        Self { influxdbs, slice_points, attempts, short: Lane::default(), long: Lane::default() }
+        Self {
+            influxdbs,
+            slice_points,
+            attempts,
+            short: Lane::default(),
+            long: Lane::default(),
+            last: Lane::default(),
+        }
     }
 
     /// The names of the InfluxDBs that have the points of this database.
@@ -98,6 +109,7 @@ impl Reader {
         &self,
         compiled: &CompiledTask,
         read: Read,
+        only_last: bool,
         open: &mut Option<Reading>,
     ) -> Slice {
         if self.attempts.is_suspect(read.from, clock::now()) {
@@ -107,13 +119,22 @@ impl Reader {
             let (sender, slices) = mpsc::channel(1);
             let dbrps = compiled.settings.dbrps.clone();
             let wanted = compiled.plan.wanted();
-            let lane = if read.until.since(read.from) <= MAX_SHORT_READ {
+            let lane = if only_last {
+                &self.last
+            } else if read.until.since(read.from) <= MAX_SHORT_READ {
                 &self.short
             } else {
                 &self.long
             };
             let usual_from = read.until.min(clock::now()).minus(compiled.usual_lookback());
-            lane.waiting.lock().push(Request { read, usual_from, dbrps, wanted, slices: sender });
+            lane.waiting.lock().push(Request {
+                read,
+                only_last,
+                usual_from,
+                dbrps,
+                wanted,
+                slices: sender,
+            });
             lane.requested.notify_one();
             Reading { read, slices }
         });
@@ -128,7 +149,7 @@ impl Reader {
 
     /// Serves requests until it is aborted.
     pub async fn run(self: Arc<Self>) {
-        tokio::join!(self.serve(&self.short), self.serve(&self.long));
+        tokio::join!(self.serve(&self.short), self.serve(&self.long), self.serve(&self.last));
     }
 
     async fn serve(&self, lane: &Lane) {
@@ -144,7 +165,9 @@ impl Reader {
             self.shorten(&mut requests).await;
             let mut hanging = Hanging::default();
             for requests in into_rounds(requests) {
-                Round::new(self, requests, &mut hanging).run().await;
+                let only_last = requests.iter().all(|request| request.only_last);
+                let round = Round::new(self, requests, &mut hanging);
+                if only_last { round.run_for_last_points().await } else { round.run().await }
             }
         }
     }

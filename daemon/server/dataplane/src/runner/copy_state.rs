@@ -121,9 +121,13 @@ impl Runner {
                             .map(Box::new),
                     )
                 }
-                Need::Read(read) => {
-                    let slice =
-                        Box::pin(self.context.reader.next(&handle.compiled, read, &mut reading));
+                Need::Read { read, only_last } => {
+                    let slice = Box::pin(self.context.reader.next(
+                        &handle.compiled,
+                        read,
+                        only_last,
+                        &mut reading,
+                    ));
                     Supply::Slice(slice.await)
                 }
             };

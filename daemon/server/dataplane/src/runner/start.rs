@@ -73,6 +73,7 @@ impl Runner {
         if matches!(occasion, Occasion::AfterCrash) {
             // The points of the history may have caused the crash, so they are not read again.
             task.take_past_points(None);
+            task.forgo_last_values();
         }
 
         // A task that restarts keeps its key and its queue, and so the points that are waiting.

@@ -5,10 +5,11 @@
 //! in its heartbeats.
 
 use alert::Level;
-use model::Time;
+use model::{Duration, Time};
 
 use super::pending::seconds;
 use crate::snapshot::codec::codec;
+use crate::source::MISSED_REPORTS;
 
 /// Repeats at a shorter interval than this, in seconds, are samples rather than heartbeats.
 const MIN_HEARTBEAT: u32 = 300;
@@ -101,9 +102,19 @@ impl Repeats {
     pub(super) fn holds(&self, shared: SharedRepeats, is_sampled: bool) -> bool {
         // Regular steps prove nothing for a series that has never repeated itself, and are expected
         // for one with a heartbeat.
-        self.doubt == 0
+        self.is_undoubted(shared)
             && !self.is_on_schedule
-            && (self.points >= FEW_POINTS || shared.doubt == 0)
             && (self.last == 0 || self.has_heartbeat || !is_sampled)
+    }
+
+    /// True if the last level is still valid after this silence. It isn't for a log, or for a series
+    /// that is overdue.
+    pub(super) fn is_valid_after(&self, silence: Duration, shared: SharedRepeats) -> bool {
+        let limit = Duration::from_secs(MISSED_REPORTS * i64::from(self.interval));
+        self.is_undoubted(shared) && (!self.has_heartbeat || silence <= limit)
+    }
+
+    fn is_undoubted(&self, shared: SharedRepeats) -> bool {
+        self.doubt == 0 && (self.points >= FEW_POINTS || shared.doubt == 0)
     }
 }

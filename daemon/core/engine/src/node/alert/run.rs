@@ -20,6 +20,7 @@ mod former_ids;
 mod gained_tags;
 mod inhibit;
 pub(super) mod inspect;
+mod last_values;
 pub(super) mod life_cycle;
 mod mistakes;
 mod publish;
@@ -63,6 +64,7 @@ use crate::{ClockStep, Failure};
 /// |---|---|
 /// | Report data that doesn't reach the node | [`Self::observe`], [`Self::note_source`], [`Self::note_rejected`] |
 /// | Continue after an edit | [`Self::adapt_to_edit`], [`Self::keep_silent_alerts`] |
+/// | Begin with the last values of sensors | [`Self::hold_last_values`], [`Self::take_last_values`] |
 /// | Keep the topics correct | [`Self::sending_changed`], [`Self::compare_levels`] |
 /// | Register the inline handlers | [`Self::handlers`] |
 /// | Describe the alerts to users | those in [`inspect`] |
@@ -157,6 +159,9 @@ impl AlertNode {
         let has_timers = evaluator.silence.is_some() && !is_late;
         if has_timers {
             evaluator.note_judgement(tracked, shared, point, judgement, out);
+        } else if evaluator.withheld.is_some() && !is_late {
+            // The last values of sensors are told from logs even if the node has no timers.
+            tracked.repeats.add(judgement.level, point.time, shared);
         }
 
         // Most alerts have no state, because they are OK and stay OK.

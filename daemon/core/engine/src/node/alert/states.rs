@@ -226,12 +226,8 @@ impl States {
 
     /// See [`super::AlertNode::keep_silent_alerts`]. Returns true if there were any.
     pub(super) fn keep_silent(&mut self, old: &Self) -> bool {
-        let by_group = old.groups.iter().map(|(group, tracked)| (group, None, tracked));
-        let by_id = old.ids().flat_map(|(group, ids)| {
-            ids.iter().map(move |(id, tracked)| (group, Some(id), tracked))
-        });
         let mut has_added = false;
-        for (group, id, before) in by_group.chain(by_id) {
+        for (group, id, before) in old.entries() {
             let Some(firing) = before.slot.as_ref().filter(|state| state.values.id().is_some())
             else {
                 continue;
@@ -248,6 +244,31 @@ impl States {
             }
         }
         has_added
+    }
+
+    /// Copies the alerts of `other` that have a state, if `is_taken` prefers that to the own one.
+    pub(super) fn take_from(
+        &mut self,
+        other: &Self,
+        is_taken: &mut dyn FnMut(Option<&AlertState>, &AlertState) -> bool,
+    ) {
+        for (group, id, found) in other.entries() {
+            let Some(state) = &found.slot else { continue };
+            self.name = self.name.take().or_else(|| other.name.clone());
+            let tracked = self.entry(group, id.cloned());
+            if is_taken(tracked.slot.as_deref(), state) {
+                *tracked = found.clone();
+            }
+        }
+    }
+
+    /// Each alert with its group, and with its id unless the group determines that.
+    fn entries(&self) -> impl Iterator<Item = (&Group, Option<&Str>, &Tracked)> {
+        let by_group = self.groups.iter().map(|(group, tracked)| (group, None, tracked));
+        let by_id = self.ids().flat_map(|(group, ids)| {
+            ids.iter().map(move |(id, tracked)| (group, Some(id), tracked))
+        });
+        by_group.chain(by_id)
     }
 
     /// Drops the ids that have no state. One group can have any number of them.

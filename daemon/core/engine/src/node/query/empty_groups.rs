@@ -231,8 +231,7 @@ struct LastReport<'a> {
 }
 
 fn describe(all: &[Series]) -> Vec<LastReport<'_>> {
-    // The span is endless, so that no series is forgotten.
-    let mut sources = Sources::new(Vec::new(), Duration(0), Duration(i64::MAX), usize::MAX);
+    let mut sources = Sources::for_stored_points();
     let keys = || (1..).map(SeriesKey::from_bits).zip(all);
     for (key, series) in keys() {
         let mut times: Vec<_> = series.points.iter().map(|point| point.time).collect();

@@ -25,8 +25,9 @@ impl Reader {
     /// Requests for the same measurements get one share of the budget together.
     pub(super) async fn shorten(&self, requests: &mut [Request]) {
         let mut groups = BTreeMap::<_, Vec<&mut Request>>::new();
-        for request in requests.iter_mut().filter(|request| request.read.from < request.usual_from)
-        {
+        let is_long =
+            |request: &&mut Request| request.read.from < request.usual_from && !request.only_last;
+        for request in requests.iter_mut().filter(is_long) {
             groups.entry(measurements(&request.dbrps, &request.wanted)).or_default().push(request);
         }
         let share = self.budget() / groups.len().max(1) as u64;

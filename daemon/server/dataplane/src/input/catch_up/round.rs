@@ -113,6 +113,41 @@ impl<'a> Round<'a> {
         }
     }
 
+    /// Serves requests for [`Request::only_last`].
+    pub(super) async fn run_for_last_points(mut self) {
+        let Some((_, earliest)) = self.later.last() else { return };
+        let times = earliest.read.from..self.recent.end;
+        for (key, request) in std::mem::take(&mut self.later) {
+            self.index.insert(key, &request.dbrps, &request.wanted);
+            self.active.insert(key, request);
+        }
+        let mut found = Found::new();
+        for dbrp in self.index.pairs().cloned().collect::<BTreeSet<_>>() {
+            let points = self.read_last_points(&dbrp, &times).await;
+            found.insert(dbrp, points);
+        }
+        self.distribute(found, times.end).await;
+    }
+
+    /// Leaves out the series for which there is no room.
+    async fn read_last_points(
+        &mut self,
+        dbrp: &Dbrp,
+        times: &Range<Time>,
+    ) -> Result<Vec<Arc<Point>>, String> {
+        let limit = MAX_EXCESS * self.reader.slice_points;
+        let mut points = Vec::new();
+        for name in self.index.measurements(dbrp) {
+            let measurements = Measurements { dbrp: dbrp.clone(), name };
+            for client in self.reader.clients(dbrp) {
+                let source = Source::open(client, measurements.clone(), self.hanging).await?;
+                source.read_last(times, limit, &mut points, self.hanging).await?;
+            }
+        }
+        points.sort_by_key(|point| point.time);
+        Ok(points)
+    }
+
     async fn read(&mut self, times: &Range<Time>, limit: usize) -> Found {
         let mut found = Found::new();
         for dbrp in self.index.pairs().cloned().collect::<BTreeSet<_>>() {

@@ -1,11 +1,13 @@
 //! Reads measurements from one InfluxDB, and finds out which of them is the cause of a failure.
 
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
+use engine::LAST_POINTS;
 use influx::Client;
 use influx::stored_points::{IntegerFields, Measurements, QUICK_LIMIT};
-use model::{Extent, Point};
+use model::{Extent, Point, Time};
 use platform::system::clock;
 use tokio::time::{Instant, sleep};
 
@@ -114,6 +116,24 @@ impl Source {
             }
         }
         Ok(points)
+    }
+
+    /// Appends the [`LAST_POINTS`] of each series, until there are more than `limit` points.
+    pub(super) async fn read_last(
+        &self,
+        times: &Range<Time>,
+        limit: usize,
+        points: &mut Vec<Arc<Point>>,
+        hanging: &mut Hanging,
+    ) -> Result<(), String> {
+        let Self { client, measurements, integers } = self;
+        for one in integers.each(&measurements.dbrp) {
+            let began = Instant::now();
+            one.read_last(client, times, LAST_POINTS, integers, limit, points)
+                .await
+                .inspect_err(|error| hanging.note(client, Some(&one), began, error))?;
+        }
+        Ok(())
     }
 }
 

@@ -27,7 +27,11 @@ const SAME_GAP: model::Duration = model::Duration::from_secs(300);
 pub enum Need {
     Ask(Ask),
     Load,
-    Read(Read),
+    Read {
+        read: Read,
+        /// See [`Replica::needs_only_last_points`].
+        only_last: bool,
+    },
 }
 
 /// The outcome of a [`Need`].
@@ -137,7 +141,9 @@ impl RunningTask {
         match output {
             Output::Ask(ask) => self.need(Need::Ask(ask)),
             Output::Load => self.need(Need::Load),
-            Output::Read(read) => self.need(Need::Read(read)),
+            Output::Read(read) => {
+                self.need(Need::Read { read, only_last: self.replica.needs_only_last_points() });
+            }
             Output::Probe => {
                 backend.log().write().request_probe(&self.replica.compiled().settings.dbrps);
             }

@@ -20,6 +20,10 @@ impl Withheld {
         self.0.insert(event.id.clone(), (Arc::clone(event), None));
     }
 
+    pub(super) fn take_from(&mut self, other: &mut Self, id: &str) {
+        self.0.extend(other.0.remove_entry(id));
+    }
+
     pub(super) fn refresh(&mut self, id: &str, reading: Arc<Reading>) {
         if let Some((event, _)) = self.0.get_mut(id) {
             Arc::make_mut(event).reading = Some(reading);

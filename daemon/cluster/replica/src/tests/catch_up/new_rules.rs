@@ -1,0 +1,48 @@
+//! What a new rule learns from points that lie outside the range of its history.
+
+use super::*;
+
+/// Starts a rule at second 10,000, when InfluxDB has these points of host `b`, each with its second.
+fn first_events(rule: &str, stored: impl Iterator<Item = (u64, u8)>) -> Lab {
+    let mut lab = Lab::new(rule);
+    for (second, value) in stored {
+        let time = at(Instant::START + Duration::from_secs(second)).wall.0;
+        lab.store_lines(&format!("m,host=b v={value}i {time}"));
+    }
+    lab.second = 10_000;
+    lab.start(None);
+    lab
+}
+
+#[test]
+fn a_new_rule_finds_a_door_that_is_already_open() {
+    let door = [(1_000, 1), (1_020, 0), (8_000, 1)];
+    for (delay, expect) in [("", "host=b 8000 CRITICAL"), (".for(5m)", "host=b 8300 CRITICAL")] {
+        let rule = format!(r#"|alert().crit(lambda: "v" == 1){delay}"#);
+        assert_eq!(first_events(&rule, door.into_iter()).sent, [expect]);
+    }
+}
+
+#[test]
+fn a_threshold_has_no_gap_if_its_last_values_cannot_be_read() {
+    let mut lab = Lab::new(r#"|alert().crit(lambda: "v" == 0)"#);
+    lab.fault = Some(Fault::Cut);
+    lab.start(None);
+    lab.fault = None;
+    lab.run_until(5);
+    assert_eq!((lab.sent.len(), lab.gaps.len()), (1, 0));
+}
+
+#[test]
+fn a_host_with_a_fast_clock_has_its_history() {
+    let rule =
+        r#"|window().period(1m).every(20s).align()|mean('v')|alert().crit(lambda: "mean" > 0)"#;
+    for ahead in [120, 3_600] {
+        // Host `b` has been busy for 100 seconds, or until then.
+        for (before, since, events) in [(0, 1, 1), (1, 0, 0)] {
+            let value = |second| if second > 9_900 { since } else { before };
+            let stored = (5_000..=10_000).step_by(10).map(|second| (second + ahead, value(second)));
+            assert_eq!(first_events(rule, stored).sent.len(), events, "{ahead}");
+        }
+    }
+}
