@@ -18,6 +18,7 @@ use dataplane::cluster::ask::{HISTORY, INCIDENT_DETAILS, INCIDENTS};
 use dataplane::cluster::call::{CONTENT_TYPE, RETRY_AFTER_MS};
 use dataplane::cluster::member_handle::MemberHandle;
 use dataplane::cluster::remote_log::{LOG, RemoteFollowers};
+use dataplane::input::refused_writes::REFUSED_WRITES;
 use dataplane::input::write_body;
 use futures::future::BoxFuture;
 use member::{Command, CommandError, Input};
@@ -232,6 +233,10 @@ impl Port {
                 json!(null)
             }
             FORGET_GROUPS => json!(end_alerts::forget_here(&app.tasks, &parse(&json)?).await),
+            REFUSED_WRITES => {
+                app.ingest.refused.merge(clock::now(), &parse(&json)?);
+                json!(null)
+            }
             LOG => json!(self.followers.poll(&app.log, parse(&json)?)),
             _ => return Err(Refusal::Unsupported(format!("unknown query {about:?}").into())),
         };

@@ -363,6 +363,30 @@ def test_a_reader_sees_values_and_limits_but_no_condition(programs, browser):
         browser.complaints.clear()
 
 
+def test_a_link_leads_to_a_login_and_then_to_its_incident(programs, browser):
+    with World(programs) as world:
+        start(world)
+        define(world, {'disk-full': DISK})
+        paged = page_for(world, disk('db-1', 95), 'trigger')
+        # With a proxy in its configuration, a member takes no client for a local one.
+        world.members['one'].stop()
+        start(world, {'KAPACITOR_AUTH_TRUSTED_PROXIES_0': '192.0.2.1'})
+        password = world.user('one', 'kapacitorctl', 'user', 'add', 'ann', show=False).strip()
+
+        page = browser.open('about:blank', PHONE, http_credentials={'username': 'ann', 'password': 'a guess'})
+        assert page.goto(link(paged, 'Open')).status == 401
+        expect(page.get_by_role('heading', level=1)).to_have_text('Login required')
+        check_fits_and_is_accessible(page)
+
+        # The browser sends these only after the member has asked for them.
+        page = browser.open(link(paged, 'Open'), PHONE, http_credentials={'username': 'ann', 'password': password})
+        expect(page.get_by_role('heading', level=1)).to_contain_text('db-1: disk is 95% full')
+        page.get_by_role('button', name='Acknowledge').tap()
+        expect(page.locator('#acknowledged')).to_contain_text('Acknowledged by ann')
+        page.close()
+        browser.complaints.clear()
+
+
 def test_without_influxdb_the_values_outlive_the_recovery_and_a_restart(programs, browser):
     with World(programs, NO_LOGIN) as world:
         start(world)

@@ -137,6 +137,8 @@ impl MemberNotices {
                 | RegisterKey::Silence { .. }
                 | RegisterKey::Acknowledgement { .. }
                 | RegisterKey::Override { .. }
+                | RegisterKey::User { .. }
+                | RegisterKey::WriteToken { .. }
                 | RegisterKey::Unknown { .. } => continue,
             };
             let Some(json) = json else { continue };

@@ -16,6 +16,7 @@ use platform::system::{clock, fault_injection};
 use rpc::{ClusterState, RegisterKey};
 use rules::tasks::shared::SharedChanges;
 use tokio::runtime::{Builder, Handle, Runtime};
+use tokio::sync::Notify;
 use tokio::sync::mpsc::UnboundedSender;
 
 /// A message from the member to the rest of the daemon.
@@ -49,6 +50,8 @@ pub(crate) struct OutputExecutor {
     pub(crate) notices: UnboundedSender<Notice>,
     /// Set if `share-definitions` is enabled.
     pub(crate) shared: Option<Arc<SharedChanges>>,
+    /// Notified when a user or a write token changes.
+    pub(crate) logins_changed: Arc<Notify>,
     /// The cluster's generated key.
     pub(crate) key: Key,
 }
@@ -105,6 +108,7 @@ impl Executor for OutputExecutor {
             Output::DefinitionChanged(RegisterKey::Override { .. }) => {
                 self.deliverer.services.overrides.hear_of_change();
             }
+            Output::DefinitionChanged(key) if key.is_login() => self.logins_changed.notify_one(),
             Output::DefinitionChanged(key) => {
                 if let Some(shared) = &self.shared {
                     shared.add(key);

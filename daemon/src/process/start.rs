@@ -120,6 +120,7 @@ async fn start_parts(
         tracing::warn!(service = "run", "{}: {}", problems::UNCONFIRMED, problems::CONFIRM);
         app.tasks.hold();
     }
+    app.logins.load().await;
     let first_passes = connect_influxdbs(&app).await?;
 
     let problems = app.problems.clone();
@@ -145,6 +146,8 @@ async fn start_parts(
         tokio::spawn(Disk::report_trouble(app.disk_health.clone(), member.clone())),
         tokio::spawn(app.keys.clone().watch()),
         tokio::spawn(app.auth.clone().watch()),
+        tokio::spawn(app.logins.clone().follow()),
+        tokio::spawn(app.ingest.refused.clone().share(member.clone(), app.dialer.caller.clone())),
         tokio::spawn(cluster::seeds::join(member.clone(), app.dialer.clone(), rpc_address, seeds)),
         tokio::spawn(app.overrides.clone().follow(member.clone())),
         tokio::spawn(comparison(&app).run()),

@@ -346,7 +346,5 @@ async fn members_that_ask_for_logins_find_one_another() {
 #[tokio::test(flavor = "multi_thread")]
 async fn without_users_there_are_none() {
     let daemon = Daemon::start().await;
-    let answer = daemon.ask("GET", "/users", "").await;
-    assert_eq!(answer.status, 404);
-    assert!(answer.error().contains("[auth] enabled"), "{}", answer.error());
+    assert_eq!(daemon.get("/users").await, json!({"users": []}));
 }

@@ -40,6 +40,7 @@ mod placeholders;
 mod problems;
 mod proxy;
 mod receivers;
+mod remote_clients;
 mod restart;
 mod selector;
 mod server;

@@ -1,6 +1,7 @@
 //! The tests that cut networks and mount small disks. They need root, at least in a user namespace
 //! (`e2e/rootless.sh`). Without it, leave them out with `--skip as_root::`.
 
+mod closed_by_default;
 mod full_disk;
 mod partitions;
 mod sync_traffic;
@@ -13,7 +14,11 @@ fn lab_of(n: u8, prepare: impl Fn(&mut Member)) -> (Lab, Vec<Member>) {
     let lab = Lab::enter(n);
     let on_host = |host| Member::prepare_on(lab.host(host));
     let mut members: Vec<Member> = (0..usize::from(n)).map(on_host).collect();
-    members.iter_mut().for_each(prepare);
+    for member in &mut members {
+        // The test writes its points from another host.
+        member.set("[auth]", "anonymous", r#"["default", "write_points"]"#);
+        prepare(member);
+    }
     join(&mut members);
     (lab, members)
 }

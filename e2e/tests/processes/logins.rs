@@ -1,5 +1,4 @@
-//! What a member with the default permissions allows, its audit trail, and single sign-on behind
-//! nginx.
+//! What local clients may do by default, the audit trail, and single sign-on behind nginx.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -27,7 +26,7 @@ fn member() -> Member {
 }
 
 /// `line` is a method and a path. `login` is `USER:PASSWORD`, or empty.
-fn ask(to: SocketAddr, login: &str, line: &str, body: &str) -> Answer {
+pub(crate) fn ask(to: SocketAddr, login: &str, line: &str, body: &str) -> Answer {
     let (method, path) = line.split_once(' ').expect("a method and a path");
     let basic = format!("Basic {}", STANDARD.encode(login));
     let headers = if login.is_empty() { Vec::new() } else { vec![("Authorization", &*basic)] };
@@ -63,7 +62,7 @@ fn wait_for_audit(member: &Member, parts: &[&str]) {
 }
 
 #[test]
-fn without_a_login_people_can_look_write_points_and_silence() {
+fn without_a_login_local_clients_can_look_write_points_and_silence() {
     let mut member = member();
     member.run();
     let login = define(&member);

@@ -34,6 +34,7 @@ mod problems;
 mod promql;
 mod receivers;
 mod recipes;
+mod remote_clients;
 mod replays;
 mod single_member;
 mod stored_points;

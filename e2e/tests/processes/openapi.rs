@@ -23,7 +23,8 @@ const TOUR: &str = "
     getRecording:finished listRecordings replayRecording getReplay:finished replayBatch replayQuery
     listReplays deleteReplay deleteRecording getConfig updateSection getSection updateElement
     getElement listServiceTests getServiceTest testService createUser updateUser getUser listUsers
-    deleteUser getMetrics getStatistics setLogLevel reloadSideloads listStores rebuildStore
+    deleteUser getWriteToken rotateWriteToken
+    getMetrics getStatistics setLogLevel reloadSideloads listStores rebuildStore
     endAlerts endEvent updateTask listTasks reloadTask";
 
 struct Description(Json);
@@ -106,6 +107,21 @@ fn each_example_gets_the_response_that_is_described() {
     }
     // The log has no end.
     assert_eq!(untried, ["followLog"].into(), "add the others to TOUR");
+}
+
+/// The method and path of every operation and every page. Parameters have the value `x`.
+pub(crate) fn every_route() -> Vec<String> {
+    let description = Description::read();
+    let operations = description.operations().into_values();
+    let api = operations.map(|operation| format!("{} {}", operation.method, operation.path));
+    let routes = read("routes.txt");
+    let pages = routes.lines().filter(|line| line.contains(" /ui"));
+    let pages = pages.map(|line| line.split_whitespace().skip(1).collect::<Vec<_>>().join(" "));
+    let fill_in = |route: String| {
+        let parts = route.split('/').map(|part| if part.starts_with('{') { "x" } else { part });
+        parts.collect::<Vec<_>>().join("/")
+    };
+    api.chain(pages).map(fill_in).collect()
 }
 
 impl Description {

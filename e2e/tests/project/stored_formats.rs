@@ -36,6 +36,7 @@ const ROOTS: &[(Section, &str)] = &[
     (Section::Data, "alert::HandlerSpec"),
     (Section::Data, "notify::silence::Silence"),
     (Section::Data, "notify::acknowledgement::Acknowledgement"),
+    (Section::Data, "platform::access::auth::write_tokens::GeneratedToken"),
     // The journal, which includes the undelivered alerts.
     (Section::Data, "member::persist::Record"),
     (Section::Data, "platform::store::journal::format::SEGMENT_MAGIC"),

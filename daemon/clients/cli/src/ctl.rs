@@ -1,10 +1,12 @@
-//! `kapacitorctl`: cluster members and silences. Exit codes: 0 success, 1 failure, 2 invalid
-//! command line.
+//! `kapacitorctl`: cluster members, silences and credentials. Exit codes: 0 success, 1 failure, 2
+//! invalid command line.
 
 mod cluster_status;
 pub(crate) mod doctor;
 mod keys_generate;
 mod member;
+mod user;
+mod write_token;
 
 #[cfg(test)]
 mod tests;
@@ -15,7 +17,7 @@ use crate::{completion, silence, version};
 pub static KAPACITORCTL: Tool = Tool {
     name: "kapacitorctl",
     product: "kapacitorctl",
-    about: "Manages the members and silences of a Kapacitor cluster.",
+    about: "Manages the members, silences and users of a Kapacitor cluster.",
     everyday: &[
         member::LIST,
         member::ADD,
@@ -28,6 +30,12 @@ pub static KAPACITORCTL: Tool = Tool {
         silence::EXTEND,
         silence::EDIT,
         silence::END,
+        user::ADD,
+        user::LIST,
+        user::PASSWORD,
+        user::REMOVE,
+        write_token::SHOW,
+        write_token::ROTATE,
         doctor::COMMAND,
         keys_generate::COMMAND,
         completion::COMMAND,

@@ -29,6 +29,7 @@ pub mod folder;
 pub mod handler_resource;
 pub mod handler_values;
 pub mod incident;
+pub mod login;
 pub mod lost_value;
 pub mod managed;
 pub mod problem;

@@ -10,6 +10,7 @@ mod error;
 mod parts;
 mod quote;
 mod rate_limits;
+pub mod statistics;
 pub mod stored_points;
 pub mod subscription_plan;
 

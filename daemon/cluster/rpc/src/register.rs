@@ -38,6 +38,10 @@ pub enum RegisterKey {
     Override { path: Str },
     /// The acknowledgement of an alert id.
     Acknowledgement { alert: Str },
+    /// A user that was created through the API.
+    User { name: Str },
+    /// A generated token that can only write points. The id is no secret.
+    WriteToken { id: Str },
     /// A kind of a later release. The member stores it and passes it on, but does not use it.
     Unknown { kind: Str, name: Arc<[Str]> },
 }
@@ -55,6 +59,8 @@ impl From<RegisterKey> for KindAndName {
             RegisterKey::Silence { id } => ("silence".into(), [id].into()),
             RegisterKey::Override { path } => ("settings".into(), [path].into()),
             RegisterKey::Acknowledgement { alert } => ("acknowledgement".into(), [alert].into()),
+            RegisterKey::User { name } => ("user".into(), [name].into()),
+            RegisterKey::WriteToken { id } => ("write-token".into(), [id].into()),
             RegisterKey::Unknown { kind, name } => (kind, name),
         }
     }
@@ -70,6 +76,8 @@ impl From<KindAndName> for RegisterKey {
             ("silence", [id]) => Self::Silence { id: id.clone() },
             ("settings", [path]) => Self::Override { path: path.clone() },
             ("acknowledgement", [alert]) => Self::Acknowledgement { alert: alert.clone() },
+            ("user", [user]) => Self::User { name: user.clone() },
+            ("write-token", [id]) => Self::WriteToken { id: id.clone() },
             _ => Self::Unknown { kind, name },
         }
     }
@@ -101,6 +109,11 @@ impl RegisterKey {
     pub fn is_definition(&self) -> bool {
         matches!(self, Self::Template { .. } | Self::Task { .. })
     }
+
+    /// True for users and write tokens.
+    pub fn is_login(&self) -> bool {
+        matches!(self, Self::User { .. } | Self::WriteToken { .. })
+    }
 }
 
 impl fmt::Display for RegisterKey {
@@ -113,6 +126,8 @@ impl fmt::Display for RegisterKey {
             Self::Silence { id } => write!(f, "silence {id}"),
             Self::Override { path } => write!(f, "settings of {path}"),
             Self::Acknowledgement { alert } => write!(f, "acknowledgement of {alert}"),
+            Self::User { name } => write!(f, "user {name}"),
+            Self::WriteToken { id } => write!(f, "write token {id}"),
             Self::Unknown { kind, name } => write!(f, "{kind} {}", name.join("/")),
         }
     }

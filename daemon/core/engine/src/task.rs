@@ -118,6 +118,12 @@ pub trait World {
         true
     }
 
+    /// True if a writer has sent points with these tags since this time, which were refused because
+    /// it lacks permission.
+    fn has_refused_points(&self, _input: &TaskInput, _tags: &model::Tags, _since: Time) -> bool {
+        false
+    }
+
     /// True if one of these databases has had a write since this time, whether or not the task
     /// wants its points. A world that does not see all writes assumes so.
     fn has_write_since(&self, _dbrps: &[Dbrp], _since: Time) -> bool {

@@ -13,6 +13,7 @@ use std::sync::Arc;
 use dataplane::cluster::credentials::Credentials;
 use dataplane::cluster::forward_writes::Forwarder;
 use dataplane::cluster::keys::Keys;
+use dataplane::cluster::logins::Logins;
 use dataplane::cluster::member_handle::MemberHandle;
 use dataplane::cluster::overrides::Overrides;
 use dataplane::cluster::probe::Dialer;
@@ -66,6 +67,7 @@ pub struct App {
     pub overrides: Arc<Overrides>,
     pub services: Arc<Services>,
     pub auth: Arc<Auth>,
+    pub logins: Arc<Logins>,
     pub admin_access: Arc<AdminAccess>,
     /// The rights that every API user has on this host.
     pub exec_right: ExecRight,

@@ -8,6 +8,7 @@ pub mod forward_writes;
 pub mod gossip_tcp;
 pub mod gossip_udp;
 pub mod keys;
+pub mod logins;
 pub mod member_handle;
 pub mod overrides;
 pub mod probe;

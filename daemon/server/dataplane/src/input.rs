@@ -5,13 +5,14 @@
 //! [`task_queue`] of each task that wants them. [`subscriptions`] makes InfluxDB send points,
 //! [`compare_writes`] finds those that only other members got, and [`catch_up`] reads those that
 //! all of them missed. [`sources`] pings and probes InfluxDB, and polls the points that nothing
-//! sends.
+//! sends. [`refused_writes`] remembers the writers that lack permission.
 
 pub mod catch_up;
 pub mod compare_writes;
 pub mod gzip;
 pub mod ingest;
 pub mod loopback;
+pub mod refused_writes;
 pub mod sources;
 pub mod subscriptions;
 pub mod task_queue;

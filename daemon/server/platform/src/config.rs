@@ -148,7 +148,12 @@ fn finish(mut draft: Draft, flags: &Flags) -> Result<Config, ConfigErrors> {
 /// Returns a warning for each file of secrets that is world-readable.
 fn check_permissions(config: &Config) -> Vec<String> {
     let private_key = config.http.https.as_ref().and_then(|https| https.private_key.as_ref());
-    let files = [config.cluster.keys_file.as_ref(), config.auth.users_file.as_ref(), private_key];
+    let files = [
+        config.cluster.keys_file.as_ref(),
+        config.auth.users_file.as_ref(),
+        config.auth.write_tokens_file.as_ref(),
+        private_key,
+    ];
     let is_public = |path: &&PathBuf| path.metadata().is_ok_and(|file| file.mode() & 0o004 != 0);
     let public = files.into_iter().flatten().filter(is_public).map(|path| path.display());
     let warning = "any user on this host can read the secrets in";

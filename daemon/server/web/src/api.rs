@@ -26,6 +26,7 @@ mod pipeline;
 mod problems;
 mod prometheus_format;
 mod recordings;
+mod refused_write;
 pub(crate) mod request;
 pub(crate) mod response;
 pub(crate) mod routes;
@@ -37,6 +38,7 @@ mod tasks;
 mod topics;
 mod users;
 mod write;
+mod write_token;
 
 use std::sync::Arc;
 

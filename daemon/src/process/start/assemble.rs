@@ -9,6 +9,7 @@ use dataplane::cluster::call::Caller;
 use dataplane::cluster::forward_writes::Forwarder;
 use dataplane::cluster::gossip_udp;
 use dataplane::cluster::keys::Keys;
+use dataplane::cluster::logins::Logins;
 use dataplane::cluster::member_handle::{self, Disk, MemberHandle};
 use dataplane::cluster::overrides::Overrides;
 use dataplane::cluster::probe::{Dialer, api_client};
@@ -65,6 +66,7 @@ use rules::tasks::shared::SharedChanges;
 use sources::{PollLimits, Sources};
 use tokio::net::UdpSocket;
 use tokio::runtime::Handle as Runtime;
+use tokio::sync::Notify;
 use tokio::sync::mpsc::UnboundedSender;
 
 use super::restore::{self, Restored};
@@ -88,6 +90,7 @@ pub(super) struct Base {
     task_backend: Arc<TaskBackend>,
     workers: Vec<Worker>,
     shared: Option<Arc<SharedChanges>>,
+    logins_changed: Arc<Notify>,
 }
 
 impl Base {
@@ -137,6 +140,7 @@ impl Base {
             dialer: Dialer { caller, api: api_client()?, header },
             workers: workers.collect(),
             shared: config.cluster.share_definitions.then(Arc::default),
+            logins_changed: Arc::default(),
             disk_health: Arc::default(),
             member: handle,
             config,
@@ -176,6 +180,7 @@ impl Base {
             workers: self.workers.clone(),
             notices,
             shared: self.shared.clone(),
+            logins_changed: self.logins_changed.clone(),
             key: member.key().clone(),
         }
     }
@@ -288,6 +293,7 @@ impl Base {
                 credentials.clone(),
                 admin_access.clone(),
             )),
+            logins: Arc::new(Logins::new(auth.clone(), member.clone(), self.logins_changed)),
             forwarder: Forwarder::new(member.clone(), dialer.caller.clone(), may_be_up),
             loader: Arc::new(Loader::new(&config, tasks.clone())),
             overrides: services.overrides.clone(),

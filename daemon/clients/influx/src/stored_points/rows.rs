@@ -9,6 +9,7 @@ use serde_json::Value as Json;
 use super::IntegerFields;
 use super::keys::FieldType;
 use crate::Series;
+use crate::statistics::hide_tokens;
 
 /// The order of the rows, which also decides where their tags are.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -46,6 +47,7 @@ impl Converter {
         integers: &IntegerFields,
         points: &mut Vec<Arc<Point>>,
     ) {
+        let first = points.len();
         let name = self.intern(&series.name);
         let columns = self.columns(&series, integers);
         // InfluxDB lists the tags of all series of the measurement.
@@ -80,6 +82,7 @@ impl Converter {
                 hashes: Hashes::default(),
             }));
         }
+        hide_tokens(&mut points[first..]);
     }
 
     fn columns(&mut self, series: &Series, integers: &IntegerFields) -> Vec<(Str, Column)> {

@@ -132,7 +132,9 @@ impl Member {
             }
             RegisterKey::Template { .. }
             | RegisterKey::Task { .. }
-            | RegisterKey::Override { .. } => {
+            | RegisterKey::Override { .. }
+            | RegisterKey::User { .. }
+            | RegisterKey::WriteToken { .. } => {
                 self.outputs.push_back(Output::DefinitionChanged(key.clone()));
                 return;
             }

@@ -5,7 +5,7 @@ use std::fmt;
 use std::time::Duration as Elapsed;
 
 use alert::Position;
-use model::{Batch, BatchPoint, Dbrp, Group, Hashes, Point, Str, Time};
+use model::{Batch, BatchPoint, Dbrp, Group, Hashes, Point, Str, Tags, Time};
 
 use super::{Doubt, Filling, Limited, NodeInfo, Out, Sending, deliver, dispatch, first, visit};
 use crate::NodeError;
@@ -15,7 +15,7 @@ use crate::message::{GroupedPoint, Message, MessageRef, PointView, views};
 use crate::node::SourceActivity;
 use crate::plan::Link;
 use crate::size::{self, Allowance};
-use crate::task::Outage;
+use crate::task::{Outage, TaskInput};
 
 /// Errors that one node may log per call of the task. Further errors are only counted.
 const LOGGED_ERRORS_PER_CALL: u32 = 10;
@@ -371,6 +371,10 @@ impl Out<'_> {
     /// The latest outage of the task's input, if it lasted beyond this time.
     pub(crate) fn outage(&self, after: Time) -> Option<Outage> {
         self.context.frontier.outage.as_deref().filter(|outage| outage.lasts_beyond(after)).cloned()
+    }
+
+    pub(crate) fn has_refused_points(&self, input: &TaskInput, tags: &Tags, since: Time) -> bool {
+        self.world.has_refused_points(input, tags, since)
     }
 
     pub(crate) fn claim_outage_alert(&self, audience: &Str, id: &Str) -> bool {

@@ -229,7 +229,9 @@ async fn tag_values(inquiry: &Inquiry<'_>) -> Result<TagValues, influx::Error> {
         let scope = format!("ON {}{from}", ident(&dbrp.db));
         for tag in client.names(&format!("SHOW TAG KEYS {scope}")).await? {
             let values = known.entry(tag.clone()).or_default();
-            if inquiry.selection.tags.get(&tag).is_some() {
+            if inquiry.selection.tags.get(&tag).is_some()
+                && !influx::statistics::has_tokens(&dbrp.db, &tag)
+            {
                 let statement = format!(
                     "SHOW TAG VALUES {scope} WITH KEY = {} LIMIT {MAX_COMPARED}",
                     ident(&tag)

@@ -16,6 +16,7 @@ mod members;
 mod memory;
 mod observer;
 mod partitions;
+mod refused_writes;
 mod routing;
 mod share;
 mod silent_databases;

@@ -6,6 +6,7 @@ use std::time::Duration;
 use connect::response::MemoryReservation;
 use engine::{Query, Series, SeriesList};
 use influx::Client;
+use influx::statistics::may_reveal_tokens;
 use model::Str;
 use platform::system::clock;
 use tokio::sync::OwnedSemaphorePermit;
@@ -27,6 +28,11 @@ pub enum QueryError {
     /// The statement was not sent, because it might write.
     #[error("{0}")]
     NotReadOnly(String),
+    #[error(
+        "invalid query: it could read the subscription tokens in _internal; name each measurement \
+         as \"_internal\".\"monitor\".\"NAME\", and don't use destination, * or / with subscriber"
+    )]
+    RevealsTokens,
     #[error("[[influxdb]] {0:?} is not configured")]
     NotConfigured(Str),
     #[error("the response from InfluxDB stalled for {PART_LIMIT:?}")]
@@ -38,13 +44,13 @@ pub enum QueryError {
 /// Runs a query. Keep the reservation for as long as the series are in use.
 ///
 /// # Errors
-/// [`QueryError::NotReadOnly`] or [`QueryError::NotConfigured`] if the query is not sent, and
-/// [`QueryError::InfluxDb`] if it fails.
+/// [`QueryError::NotReadOnly`], [`QueryError::RevealsTokens`] or [`QueryError::NotConfigured`] if
+/// the query is not sent, and [`QueryError::InfluxDb`] if it fails.
 pub async fn query(
     influxdbs: &InfluxDbs,
     query: Query,
 ) -> Result<(Vec<Series>, MemoryReservation), QueryError> {
-    let (name, client, _permit) = admit(influxdbs, &query).await?;
+    let (name, client, _permit) = admit(influxdbs, &query, &query.statement).await?;
     let answer = client.select(&query.statement).await;
     influxdbs.sources.write().handle_reply(clock::both(), &name, reply_of(&answer));
     let (SeriesList(series), reservation) = answer?;
@@ -61,7 +67,7 @@ pub async fn query_in_parts<E: From<QueryError>>(
     query: Query,
     mut take: impl FnMut(Series) -> Result<(), E>,
 ) -> Result<(), E> {
-    let (_, client, _permit) = admit(influxdbs, &query).await?;
+    let (_, client, _permit) = admit(influxdbs, &query, &query.statement).await?;
     let mut answer = client.select_in_parts(&query.statement).await.map_err(QueryError::from)?;
     loop {
         let part = tokio::time::timeout(PART_LIMIT, answer.next()).await;
@@ -81,17 +87,22 @@ pub async fn relay(influxdbs: &InfluxDbs, query: Query) -> Result<reqwest::Respo
     let rest = LISTINGS.iter().find_map(|start| query.statement.strip_prefix(start));
     let statement = rest.map_or_else(|| query.statement.clone(), |rest| format!("SELECT {rest}"));
     let checked = Query { influxdb: query.influxdb.clone(), statement };
-    let (_, client, _permit) = admit(influxdbs, &checked).await?;
+    let (_, client, _permit) = admit(influxdbs, &checked, &query.statement).await?;
     Ok(client.start_select(&query.statement).await?)
 }
 
 /// Checks that the statement only reads, looks up its InfluxDB and waits until that may be queried.
-/// Every query of a task, recording or replay passes through here.
+/// Every query of a task, recording or replay passes through here. `statement` is the text that
+/// will be sent.
 async fn admit(
     influxdbs: &InfluxDbs,
     query: &Query,
+    statement: &str,
 ) -> Result<(Str, Arc<Client>, OwnedSemaphorePermit), QueryError> {
     query.check_read_only().map_err(QueryError::NotReadOnly)?;
+    if may_reveal_tokens(statement) {
+        return Err(QueryError::RevealsTokens);
+    }
     let name = &*query.influxdb;
     let clients = influxdbs.now();
     let (name, client) = clients.get(name).ok_or_else(|| QueryError::NotConfigured(name.into()))?;

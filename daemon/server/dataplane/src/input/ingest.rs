@@ -21,6 +21,7 @@ use tokio::time::timeout;
 use self::invalid_lines::InvalidLines;
 use super::loopback::quota::LoopbackQuota;
 use super::loopback::{LoopbackPoints, POINT_BYTES};
+use super::refused_writes::RefusedWrites;
 use super::task_queue::{Admission, TaskQueue, WRITE_TIMEOUT};
 use super::write_log::SharedLog;
 use crate::influxdb::SharedSources;
@@ -76,6 +77,7 @@ pub struct Ingest {
     pub sources: SharedSources,
     pub poll_counts: PollCounts,
     pub invalid_lines: InvalidLines,
+    pub refused: Arc<RefusedWrites>,
     /// Databases for which the warning about a missing retention policy has been logged.
     logged: Mutex<BTreeSet<Str>>,
     pub write_log: Arc<SharedLog>,
@@ -291,9 +293,10 @@ impl Ingest {
         let pooled = self.interners.lock().pop();
         let mut interner =
             pooled.or_else(|| self.interner_bytes.map(Interner::within)).unwrap_or_default();
-        let selection =
+        let mut selection =
             line_protocol::select(body, now, precision, &mut interner, database, policy, wanted);
         drop(routes);
+        influx::statistics::hide_tokens(&mut selection.points);
         let mut kept = self.interners.lock();
         if kept.len() < *INTERNERS {
             kept.push(interner);

@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use alert::{Event, EventState, TopicReader};
 use connect::response::{MemoryReservation, head};
-use engine::{Answer, Destination, HttpPost, Inhibitors, NodeRequest, World, Write};
+use engine::{Answer, Destination, HttpPost, Inhibitors, NodeRequest, TaskInput, World, Write};
 use member::{Input, Member};
-use model::{Dbrp, Str, Time};
+use model::{Dbrp, Str, Tags, Time};
 use notify::{AlertUpdate, DeliveryRecord, DeliveryState};
 use platform::system::{clock, fault_injection, panics};
 use tokio::runtime::Handle;
@@ -23,6 +23,7 @@ use crate::influxdb::{InfluxDbs, SharedSources};
 use crate::input::ingest::Ingest;
 use crate::input::loopback::LoopbackPoints;
 use crate::input::loopback::quota::LoopbackQuota;
+use crate::input::refused_writes::RefusedWrites;
 use crate::input::write_log::SharedLog;
 use crate::output::deliver::http::{CAPTURE_LIMIT, build, limit};
 use crate::output::deliver::secrets::Secrets;
@@ -44,6 +45,7 @@ pub struct TaskBackend {
     loopback: mpsc::UnboundedSender<(LoopbackPoints, usize)>,
     loopback_quota: Arc<LoopbackQuota>,
     write_log: Arc<SharedLog>,
+    refused: Arc<RefusedWrites>,
     /// Reports tasks that have panicked. The number of tasks bounds this channel.
     crashed: mpsc::UnboundedSender<CrashedTask>,
 }
@@ -63,6 +65,7 @@ impl TaskBackend {
         let (loopback, coming) = mpsc::unbounded_channel();
         let loopback_quota = Arc::clone(&ingest.loopback_quota);
         let write_log = Arc::clone(&ingest.write_log);
+        let refused = Arc::clone(&ingest.refused);
         // Ingest holds the workers, which hold this backend, so a strong reference would form a
         // cycle.
         let ingest = Arc::downgrade(ingest);
@@ -77,6 +80,7 @@ impl TaskBackend {
             loopback,
             loopback_quota,
             write_log,
+            refused,
             crashed,
         }
     }
@@ -215,6 +219,10 @@ impl World for TaskBackend {
         let has_handler = |member: &Member| member.handlers_of(PROBLEMS_TOPIC).next().is_some();
         let is_reported_as_problem = self.member.look_blocking(has_handler).unwrap_or(false);
         !is_reported_as_problem && self.influxdbs.sources.write().claim_outage_alert(audience, id)
+    }
+
+    fn has_refused_points(&self, input: &TaskInput, tags: &Tags, since: Time) -> bool {
+        self.refused.has_points(input, tags, since)
     }
 
     fn has_write_since(&self, dbrps: &[Dbrp], since: Time) -> bool {

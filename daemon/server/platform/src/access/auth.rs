@@ -1,9 +1,11 @@
-//! Authentication and permissions for the HTTP API: users with passwords, and the tokens of
-//! InfluxDB subscriptions.
+//! Authentication and permissions for the HTTP API: anonymous clients, users with passwords, write
+//! tokens, and the tokens of InfluxDB subscriptions.
 //!
-//! All of it is local to the member. Headers and status codes belong to `web::api::login`.
+//! `dataplane::cluster::logins` shares users and write tokens between members. Headers and status
+//! codes belong to `web::api::login`.
 
 pub mod admin;
+pub mod anonymous;
 pub mod exec_permission;
 pub mod jwt;
 pub(crate) mod login_problems;
@@ -13,6 +15,7 @@ pub mod permissions;
 pub(crate) mod single_sign_on;
 pub mod subscription_tokens;
 pub mod users;
+pub mod write_tokens;
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -20,15 +23,17 @@ use std::time::Instant;
 
 use parking_lot::Mutex;
 
+use self::anonymous::Anonymous;
 use self::login_problems::{FailureSeries, LoginFailures};
 use self::password_throttle::{Busy, Passwords};
 use self::permissions::Needs;
 use self::single_sign_on::Proxies;
 use self::subscription_tokens::Subscribers;
 use self::users::Users;
+use self::write_tokens::WriteTokens;
 use super::listener::rejections::Tally;
 use crate::config::Config;
-use crate::config::user::{EVERYONE, Kind, Password, Permissions, User};
+use crate::config::user::{EVERYONE, Kind, Password, User};
 use crate::store::{Store, StoreError};
 use crate::system::logging::Secret;
 use crate::system::watched_file::{POLL_INTERVAL, Watched};
@@ -37,11 +42,10 @@ pub struct Auth {
     /// `[http] auth-enabled`. Without it, an invalid login counts as no login, because clients of
     /// InfluxDB send the login that they use there.
     pub required: bool,
-    /// `[auth] anonymous`.
-    pub anonymous: Arc<Permissions>,
+    pub anonymous: Anonymous,
     pub proxies: Proxies,
-    /// `None` without `[auth] enabled`.
-    pub users: Option<Users>,
+    pub users: Users,
+    pub write_tokens: WriteTokens,
     pub subscribers: Arc<Subscribers>,
     /// `[http] shared-secret`, which signs the bearer tokens of users.
     pub shared_secret: Secret,
@@ -67,9 +71,10 @@ impl Auth {
         }
         Ok(Self {
             required: config.http.auth_enabled,
-            anonymous: Arc::new(auth.anonymous.clone()),
+            anonymous: Anonymous::new(config),
             proxies: Proxies::new(auth),
-            users: auth.enabled.then(|| Users::open(store.clone(), &auth.users)).transpose()?,
+            users: Users::open(store.clone(), auth)?,
+            write_tokens: WriteTokens::new(auth),
             subscribers: Arc::new(Subscribers::open(store.clone())?),
             shared_secret: config.http.shared_secret.clone(),
             passwords: Passwords::new(auth.bcrypt_cost, auth.cache_expiration),
@@ -81,7 +86,7 @@ impl Auth {
     }
 
     pub fn user(&self, name: &str) -> Option<Arc<User>> {
-        self.users.as_ref()?.find(name)
+        self.users.find(name)
     }
 
     /// The user that a sign-on proxy has logged in, with the permissions of `EVERYONE` added.
@@ -106,13 +111,19 @@ impl Auth {
         password: Secret,
         from: IpAddr,
     ) -> Result<Option<Arc<User>>, Busy> {
-        let Some(users) = &self.users else { return Ok(None) };
-        let user = users.find(name);
+        if self.users.is_empty() {
+            return Ok(None);
+        }
+        let user = self.users.find(name);
         let checked = self.passwords.check(name, user.as_deref(), password, from).await;
-        if checked != Ok(true) {
+        checked.map(|is_correct| if is_correct { user } else { None })
+    }
+
+    /// Counts a failed [`Self::log_in`] towards [`Self::failing_logins`].
+    pub fn count_failure(&self, from: IpAddr) {
+        if !self.users.is_empty() {
             self.failures.lock().add(Instant::now(), from);
         }
-        checked.map(|is_correct| if is_correct { user } else { None })
     }
 
     /// Returns the logins with a password that keep failing, if any.
@@ -120,31 +131,32 @@ impl Auth {
         self.failures.lock().reported(Instant::now())
     }
 
-    /// Applies the users of a reloaded configuration.
+    /// Applies the users and write tokens of a reloaded configuration.
     pub fn set(&self, config: &Config) {
-        if config.auth.enabled
-            && let Some(users) = &self.users
-        {
-            users.set_file(&config.auth.users);
+        self.write_tokens.set_configured(&config.auth);
+        if config.auth.enabled {
+            self.users.set_file(&config.auth.users);
             *self.file.lock() = Watched::new(config.auth.users_file.as_ref());
             *self.file_error.lock() = None;
         }
     }
 
-    /// Reloads the users file whenever it changes.
+    /// Reloads the files of users and write tokens whenever they change.
     pub async fn watch(self: Arc<Self>) {
-        let Some(users) = &self.users else { return };
         loop {
-            tokio::task::block_in_place(|| self.reload_if_changed(users));
+            tokio::task::block_in_place(|| {
+                self.reload_if_changed();
+                self.write_tokens.reload_if_changed();
+            });
             tokio::time::sleep(POLL_INTERVAL).await;
         }
     }
 
-    fn reload_if_changed(&self, users: &Users) {
+    fn reload_if_changed(&self) {
         let Some(path) = self.file.lock().changed() else { return };
         let read = crate::config::users_file::read_users(&path);
         match &read {
-            Ok(read) if users.set_file(read) => {
+            Ok(read) if self.users.set_file(read) => {
                 tracing::info!(service = "auth", users = read.len(), "reloaded the users-file");
             }
             Ok(_) => {}

@@ -18,7 +18,9 @@ use super::alert_link::AlertLink;
 use super::draft::{Draft, Element};
 use super::error::{ConfigError, Origin};
 use super::influxdb::{build_influxdb, names_cluster_mode};
-use super::keys::{AdminKey, ClusterKey, read_admin_keys, read_cluster_keys};
+use super::keys::{
+    AdminKey, ClusterKey, parse_write_token, read_admin_keys, read_cluster_keys, read_write_tokens,
+};
 use super::kubernetes::build_kubernetes;
 use super::typed::{
     Agent, Alert, Auth, Cluster, Config, Deadman, Function, Http, Https, Load, Replay, Rpc, Stats,
@@ -27,6 +29,8 @@ use super::typed::{
 use super::user::Permission;
 use super::users_file::read_users;
 use crate::system::logging::{Format, Level, Logging, Secret, Target};
+
+const DEFAULT_BCRYPT_COST: u32 = 10;
 
 /// The result is only meaningful if `draft` has no errors afterwards.
 pub(super) fn build(draft: &Draft, flags: &Flags) -> Config {
@@ -358,20 +362,22 @@ fn build_tls(table: &Element<'_>) -> Tls {
 fn build_auth(table: &Element<'_>, requires_login: bool) -> Auth {
     let enabled: bool = table.get("enabled");
     let cost: i64 = table.get("bcrypt-cost");
+    let is_valid_cost = (4..=31).contains(&cost);
     // The original writes a cost of 0 into files where the section is disabled.
-    if enabled && !(4..=31).contains(&cost) {
+    if enabled && !is_valid_cost {
         table.invalid("bcrypt-cost", format!("must be between 4 and 31, got {cost}"));
     }
     let users_file = if enabled { table.path("users-file") } else { None };
     let users =
         table.or_report("users-file", users_file.as_deref().map_or(Ok(Vec::new()), read_users));
     let cache_expiration = table.duration("cache-expiration");
-    let anonymous =
-        table.parse_each("anonymous", parse_anonymous).into_iter().flat_map(|given| match given {
-            Some(permission) => vec![permission],
-            None if requires_login => Vec::new(),
-            None => vec![Permission::Read, Permission::WritePoints, Permission::Silence],
-        });
+    let anonymous = table.parse_each("anonymous", parse_anonymous);
+    let write_token = table.parse("write-token", |text| match text.trim() {
+        "" => Ok(Secret::default()),
+        text => parse_write_token(text),
+    });
+    let write_tokens_file = table.path("write-tokens-file");
+    let write_tokens = write_tokens_file.as_deref().map_or(Ok(Vec::new()), read_write_tokens);
     let user_header = Some(table.text("user-header").to_owned()).filter(|name| !name.is_empty());
     let trusted_proxies = table.parse_each("trusted-proxies", parse_network);
     let sign_on_proxies = table.parse_each("sign-on-proxies", parse_network);
@@ -392,8 +398,12 @@ fn build_auth(table: &Element<'_>, requires_login: bool) -> Auth {
         users_file,
         users,
         cache_expiration,
-        bcrypt_cost: cost.clamp(4, 31) as u32,
-        anonymous: anonymous.collect::<Vec<_>>().into(),
+        bcrypt_cost: if is_valid_cost { cost as u32 } else { DEFAULT_BCRYPT_COST },
+        has_default_access: anonymous.contains(&None) && !requires_login,
+        anonymous: anonymous.into_iter().flatten().collect::<Vec<_>>().into(),
+        write_token,
+        write_tokens_file,
+        write_tokens: table.or_report("write-tokens-file", write_tokens),
         user_header,
         sign_on_proxies,
         trusted_proxies,

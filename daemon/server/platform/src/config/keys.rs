@@ -1,5 +1,5 @@
-//! Cluster keys, which encrypt traffic between members, and admin keys, which sign membership
-//! changes.
+//! Cluster keys, which encrypt traffic between members, admin keys, which sign membership changes,
+//! and write tokens.
 //!
 //! A cluster key is 32 random bytes in base64 (`kapacitorctl keys generate`). An admin key is an
 //! Ed25519 public key, in base64 or PEM. A key file has one key per line or PEM block; empty lines
@@ -10,6 +10,8 @@ use std::path::Path;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+
+use crate::system::logging::Secret;
 
 pub const KEY_BYTES: usize = 32;
 
@@ -84,6 +86,27 @@ pub fn read_admin_keys(path: &Path) -> Result<Vec<AdminKey>, String> {
     each_key(path, AdminKey::parse)
 }
 
+/// Reads the file of `[auth] write-tokens-file`. Emptying it by mistake must not lock writers out.
+pub(crate) fn read_write_tokens(path: &Path) -> Result<Vec<Secret>, String> {
+    let tokens = each_key(path, parse_write_token)?;
+    if tokens.is_empty() {
+        return Err(format!("{} contains no tokens", path.display()));
+    }
+    Ok(tokens)
+}
+
+/// Guessing a token isn't throttled, so it must be long. In a header, a colon would make it
+/// `USER:PASSWORD`.
+pub(super) fn parse_write_token(text: &str) -> Result<Secret, String> {
+    let is_allowed = |byte: u8| byte.is_ascii_graphic() && byte != b':';
+    if (16..=256).contains(&text.len()) && text.bytes().all(is_allowed) {
+        return Ok(Secret::new(text));
+    }
+    Err("invalid write token: expected 16 to 256 ASCII characters without spaces or colons; \
+         `openssl rand -hex 32` generates one"
+        .to_owned())
+}
+
 fn decode(text: &str) -> Result<[u8; KEY_BYTES], String> {
     // The key is secret, so errors must not contain it.
     let not_base64 = "invalid key: expected base64, as printed by `kapacitorctl keys generate`";
@@ -129,6 +152,27 @@ mod tests {
         std::fs::write(&path, format!("{plain}\n{}\n", STANDARD.encode([8u8; 32])))
             .expect("written");
         assert_eq!(read_cluster_keys(&path).expect("two").len(), 2);
+    }
+
+    #[test]
+    fn a_file_of_write_tokens_has_at_least_one_and_all_are_long() {
+        let dir = tempfile::tempdir().expect("temp dir");
+        let path = dir.path().join("tokens");
+        for (text, expect) in [
+            ("# new\r\n0123456789abcdef \r\n\r\nBwcHBwcHBwcH+/cHBwc=", Ok(2)),
+            ("# none\n", Err("contains no tokens")),
+            ("hunter2\n", Err("line 1: invalid write token")),
+            ("hunter2:0123456789abcdef\n", Err("line 1: invalid write token")),
+        ] {
+            std::fs::write(&path, text).expect("written");
+            match (read_write_tokens(&path), expect) {
+                (Ok(tokens), Ok(count)) => assert_eq!(tokens.len(), count),
+                (Err(error), Err(part)) => {
+                    assert!(error.contains(part) && !error.contains("hunter2"), "{error}");
+                }
+                (read, _) => panic!("{text:?}: {read:?}"),
+            }
+        }
     }
 
     #[test]

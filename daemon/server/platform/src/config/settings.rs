@@ -14,12 +14,14 @@ use super::values::defaults;
 const EMPTY_BY_DEFAULT: [&str; 2] = ["kubernetes", "udp"];
 
 /// Options that take effect without a restart when the configuration is reloaded.
-const RELOADED: [(&str, &str); 6] = [
+const RELOADED: [(&str, &str); 8] = [
     ("logging", "level"),
     ("cluster", "keys"),
     ("cluster", "keys-file"),
     ("cluster", "admin-keys"),
     ("cluster", "admin-keys-file"),
+    ("auth", "write-token"),
+    ("auth", "write-tokens-file"),
     ("auth", "users-file"),
 ];
 

@@ -195,6 +195,16 @@ pub struct InfluxDb {
     pub subscription_guard: Guard,
 }
 
+impl InfluxDb {
+    /// True if the member identifies itself to this InfluxDB, in any way.
+    pub fn has_credentials(&self) -> bool {
+        !self.username.is_empty()
+            || !self.token.is_empty()
+            || self.ssl_cert.is_some()
+            || self.urls.iter().any(|url| url.contains('@'))
+    }
+}
+
 /// The protocol of a subscription.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Protocol {
@@ -316,8 +326,16 @@ pub struct Auth {
     pub users: Vec<User>,
     pub cache_expiration: Duration,
     pub bcrypt_cost: u32,
-    /// The permissions of requests without a login.
+    /// The permissions that `anonymous` lists.
     pub anonymous: super::user::Permissions,
+    /// True if `anonymous` has `default`, and logins aren't required.
+    pub has_default_access: bool,
+    /// Empty if there is none.
+    pub write_token: Secret,
+    /// Watched for changes; reload it with `crate::config::keys::read_write_tokens`.
+    pub write_tokens_file: Option<PathBuf>,
+    /// The tokens of the file at startup.
+    pub write_tokens: Vec<Secret>,
     /// The header in which `sign_on_proxies` name the user; `None` without single sign-on.
     pub user_header: Option<String>,
     pub sign_on_proxies: Vec<ipnet::IpNet>,

@@ -98,9 +98,23 @@ fn describe(
                 silence.map(|silence| format!("{} until {}", silence.selector, silence.end));
             Some((verb, scope))
         }
+        (RegisterKey::User { .. }, _, Some(after)) => Some(describe_user(before, after)),
         (_, None, Some(_)) => Some(("create", None)),
         (_, Some(before), Some(after)) => describe_edit(before, after),
     }
+}
+
+/// The detail has the rights that the user has now.
+fn describe_user(before: Option<&str>, after: &str) -> (&'static str, Option<String>) {
+    let parse = |json: &str| serde_json::from_str::<Json>(json).unwrap_or_default();
+    let after = parse(after);
+    let rights = if after["kind"] == "admin" { &after["kind"] } else { &after["permissions"] };
+    let mut detail = rights.to_string().replace('"', "");
+    let Some(before) = before else { return ("create", Some(detail)) };
+    if parse(before)["hash"] != after["hash"] {
+        detail.push_str(", new password");
+    }
+    ("change", Some(detail))
 }
 
 /// The detail has the names of the changed fields, and never their values.

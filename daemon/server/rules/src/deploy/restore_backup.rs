@@ -26,7 +26,14 @@ pub async fn restore(tasks: &Tasks, backup: &Backup) -> TaskResult<Restored> {
     let _changing = tasks.begin_change().await;
     let member = &tasks.runner.member;
     let split = move |member: &Member| -> (Vec<_>, Vec<_>) {
-        registers.iter().cloned().partition(|(key, _)| member.registers().value(key).is_some())
+        // A login that has been revoked must not come back.
+        let is_kept = |key: &RegisterKey| {
+            member
+                .registers()
+                .state(key)
+                .is_some_and(|state| state.value.is_some() || key.is_login())
+        };
+        registers.iter().cloned().partition(|(key, _)| is_kept(key))
     };
     let stopping = |_| TaskError::Failed("this member is shutting down".into());
     let (kept_registers, mut registers) = member.look(split).await.map_err(stopping)?;
@@ -43,7 +50,7 @@ pub async fn restore(tasks: &Tasks, backup: &Backup) -> TaskResult<Restored> {
     Ok(restored)
 }
 
-/// The handlers, silences and settings of receivers.
+/// The handlers, silences, logins and settings of receivers.
 fn registers(backup: &Backup) -> TaskResult<Vec<(RegisterKey, Option<Str>)>> {
     let mut stored = Stored { rows: Vec::new(), journal: Vec::new() };
     for table in member::TABLES {
@@ -64,6 +71,8 @@ fn is_restored(key: &RegisterKey, state: &RegisterState) -> bool {
         }
         RegisterKey::Silence { .. }
         | RegisterKey::Override { .. }
+        | RegisterKey::User { .. }
+        | RegisterKey::WriteToken { .. }
         | RegisterKey::Unknown { .. } => true,
         // Tasks and templates are read from their tables, which also have those that are not
         // shared. The other two belong to the states of alerts, which are not restored.

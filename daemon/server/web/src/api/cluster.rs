@@ -105,13 +105,16 @@ fn conflict_json(conflict: &member::registers::Conflict, shows_lost: bool) -> Js
         rpc::RegisterKey::Acknowledgement { alert } => ("acknowledgement", "", Some(&**alert)),
         rpc::RegisterKey::Silence { id } => ("silence", "", Some(&**id)),
         rpc::RegisterKey::Override { path } => ("settings", "", Some(&**path)),
+        rpc::RegisterKey::User { name } => ("user", "", Some(&**name)),
+        rpc::RegisterKey::WriteToken { id } => ("write-token", "", Some(&**id)),
         rpc::RegisterKey::Unknown { kind, name } => (&**kind, "", name.last().map(|id| &**id)),
     };
-    // Settings, managed handlers and the kinds of a later release may contain secrets.
-    let is_secret = matches!(
-        conflict.key,
-        rpc::RegisterKey::Override { .. } | rpc::RegisterKey::Unknown { .. }
-    );
+    // Logins, settings, managed handlers and the kinds of a later release may contain secrets.
+    let is_secret = conflict.key.is_login()
+        || matches!(
+            conflict.key,
+            rpc::RegisterKey::Override { .. } | rpc::RegisterKey::Unknown { .. }
+        );
     let has_secrets = |json: &str| {
         alert::HandlerSpec::from_json(json.as_bytes()).is_ok_and(|spec| spec.has_secrets())
     };

@@ -21,10 +21,10 @@ use platform::system::audit::Actor;
 use platform::system::clock;
 use platform::system::logging::Secret;
 
-use super::ErrorPage;
 use super::request::Params;
 use super::response::{ApiError, ApiResult};
 use super::routes::is_page;
+use super::{ErrorPage, refused_write};
 
 #[derive(Debug, PartialEq, Eq)]
 enum Credentials {
@@ -104,6 +104,8 @@ pub(super) async fn authorize<F: Future<Output = Response>>(
         .as_ref()
         .and_then(|_| Some(Credentials::from_request(&head.headers, &uri)?.name(&app.auth)));
 
+    let has_wrong_password = matches!(failed, Some(Denied("password" | "busy", _)));
+
     // A failed login leaves the caller anonymous. That suffices if anonymous callers have the
     // permission, unless logins are required.
     let denied = match failed {
@@ -115,6 +117,19 @@ pub(super) async fn authorize<F: Future<Output = Response>>(
         }
         None => refuse(app, &caller, needs, &method, uri.path()),
     };
+
+    let is_refused_write = denied.is_some() && needs == Needs::WritePoints;
+    if is_refused_write
+        && claimed.is_some()
+        && let Some(response) = Box::pin(refused_write::redirect_if_outdated(app)).await
+    {
+        return response;
+    }
+    // A write that tasks miss is a problem of its own, whatever its password was.
+    let missed = is_refused_write.then(|| refused_write::wanted_database(app, &head)).flatten();
+    if has_wrong_password && missed.is_none() {
+        app.auth.count_failure(caller.address);
+    }
 
     let actor = Arc::new(actor(&caller, claimed.as_deref()));
     let record = |verb| actor.record(verb, &cut(&format!("{method} {}", uri.path())), None);
@@ -129,6 +144,9 @@ pub(super) async fn authorize<F: Future<Output = Response>>(
     let response = match denied {
         Some(Denied(reason, error)) => {
             app.auth.refusals.add(reason);
+            if let Some(database) = &missed {
+                Box::pin(refused_write::record(app, database, caller.address, &head, body)).await;
+            }
             // With 401, a browser first shows its login dialog, and this page if that is canceled.
             if is_page(uri.path()) { error_page(error) } else { error.compact() }
         }
@@ -149,7 +167,7 @@ fn actor(caller: &Caller, claimed: Option<&str>) -> Actor {
         (Some(_), _) => "failed",
         (None, Identity::Anonymous) => "none",
         (None, Identity::User(_)) => "user",
-        (None, Identity::Admin | Identity::Subscriber(_)) => "token",
+        (None, Identity::Admin | Identity::Subscriber(_) | Identity::Writer) => "token",
     };
     Actor {
         user: cut(caller.name()),
@@ -227,9 +245,15 @@ fn use_token(app: &App) -> String {
 fn remedy(app: &App, needs: Needs) -> String {
     let token = use_token(app);
     match needs.permission() {
+        Some(permission) if needs == Needs::WritePoints => format!(
+            "this requires the {permission:?} permission; use the token from `kapacitorctl \
+             write-token show` as the password, or add the permission to [auth] anonymous in \
+             kapacitor.conf"
+        ),
         Some(permission) => format!(
-            "this requires the {permission:?} permission; log in as a user who has it, {token}, or \
-             add the permission to [auth] anonymous in kapacitor.conf"
+            "this requires the {permission:?} permission; log in as a user who has it (see \
+             `kapacitorctl user add`), {token}, or add the permission to [auth] anonymous in \
+             kapacitor.conf"
         ),
         None if needs == Needs::Subscription => {
             "this requires a subscription token, which only InfluxDB has; send points to \
@@ -252,7 +276,7 @@ async fn log_in(
     let peer = peer.map_or(Ipv6Addr::UNSPECIFIED.into(), |peer| peer.ip().to_canonical());
     let address = proxies.client(peer, &head.headers);
     let mut caller =
-        Caller { identity: Identity::Anonymous, address, anonymous: anonymous.clone() };
+        Caller { identity: Identity::Anonymous, address, anonymous: anonymous.rights(peer, head) };
     // Writers often send their login for InfluxDB, and checking it would take long.
     if !required && needs == Needs::WritePoints && caller.has(needs) {
         return (caller, None);
@@ -285,6 +309,11 @@ async fn identify(
         {
             Ok(Identity::Admin)
         }
+        Credentials::Password(_, token) | Credentials::Bearer(token)
+            if app.auth.write_tokens.accepts(token.expose(), clock::now()) =>
+        {
+            Ok(Identity::Writer)
+        }
         Credentials::Password(name, _) if name.is_empty() => Err(LoginError::NoUser),
         Credentials::Password(name, password) => {
             let user = app.auth.log_in(&name, password, from).await?;
@@ -312,7 +341,7 @@ async fn identify_jwt(app: &App, token: &str, is_change: bool) -> Result<Identit
         }
         Err(error) => error,
     };
-    if app.auth.users.is_none() {
+    if !app.config.auth.enabled && app.auth.shared_secret.is_empty() {
         return Err(LoginError::NotAdmin(not_admin));
     }
 

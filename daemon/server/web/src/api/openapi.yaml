@@ -8,8 +8,9 @@ info:
     requests to any member of a cluster. Future releases may add fields to responses.
 
     `x-permission` gives what an operation requires: a named permission, `admin` access, `any`
-    permission, a `subscription` token, or `nothing`.
-    By default, unauthenticated requests have the `read`, `silence` and `write_points` permissions.
+    permission, a `subscription` token, or `nothing`. `ping` and `metrics` are open to everyone by
+    default, and otherwise mean `any` and `read`. By default, only unauthenticated requests from the
+    member's own host have the `read`, `silence` and `write_points` permissions.
 servers: [{url: 'http://localhost:9092'}]
 security: [{token: []}, {password: []}, {}]
 
@@ -25,7 +26,7 @@ tags:
   - {name: member, description: The member that serves the request.}
   - name: config
     description: The receiver and InfluxDB sections of kapacitor.conf. Changes apply immediately and persist across restarts.
-  - {name: users, description: 'The users on this member. Returns 404 unless `[auth] enabled` is set.'}
+  - {name: users, description: 'Users and the write token, shared by all members.'}
   - name: recordings
     description: Recordings and replays run in the background on a single member. Replays send real alerts.
   - name: managed
@@ -1016,7 +1017,7 @@ paths:
       operationId: ping
       tags: [member]
       summary: Check connectivity and credentials
-      x-permission: any
+      x-permission: ping
       responses:
         '204': {description: Done}
         default: {$ref: '#/components/responses/Error'}
@@ -1063,7 +1064,7 @@ paths:
       operationId: getMetrics
       tags: [member]
       summary: Get Prometheus metrics
-      x-permission: read
+      x-permission: metrics
       responses:
         '200': {description: OK, content: {text/plain: {schema: {type: string}}}}
         default: {$ref: '#/components/responses/Error'}
@@ -1348,6 +1349,34 @@ paths:
         '204': {description: Done}
         default: {$ref: '#/components/responses/Error'}
 
+  /kapacitor/v1/write-token:
+    post:
+      operationId: getWriteToken
+      tags: [users]
+      summary: Get the token that can only write points
+      description: The first call generates the token, unless kapacitor.conf sets one.
+      x-permission: admin
+      responses:
+        '200': {description: OK, content: {application/json: {schema: {$ref: '#/components/schemas/WriteToken'}}}}
+        default: {$ref: '#/components/responses/Error'}
+
+  /kapacitor/v1/write-token/rotation:
+    post:
+      operationId: rotateWriteToken
+      tags: [users]
+      summary: Replace the write token
+      description: Returns 409 if kapacitor.conf sets the token.
+      x-permission: admin
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/WriteTokenRotation'}
+            example: {overlap: 1h}
+      responses:
+        '200': {description: OK, content: {application/json: {schema: {$ref: '#/components/schemas/WriteToken'}}}}
+        default: {$ref: '#/components/responses/Error'}
+
   /kapacitor/v1/recordings:
     get:
       operationId: listRecordings
@@ -1575,7 +1604,7 @@ paths:
 
 components:
   securitySchemes:
-    token: {type: http, scheme: bearer, description: 'The contents of admin.token, or a JWT.'}
+    token: {type: http, scheme: bearer, description: 'The contents of admin.token, the write token, or a JWT.'}
     password: {type: http, scheme: basic}
   headers:
     Note:
@@ -2452,6 +2481,17 @@ components:
       properties:
         rpc-address: {type: string}
         code: {type: string, description: Not required if all members have the same key file.}
+
+    WriteToken:
+      type: object
+      required: [token]
+      properties:
+        token: {type: string}
+
+    WriteTokenRotation:
+      type: object
+      properties:
+        overlap: {type: string, description: How long the previous tokens keep working. Defaults to 24h.}
 
     Readiness:
       type: object

@@ -10,7 +10,8 @@ use axum::handler::Handler;
 use axum::http::Method;
 use axum::routing::{MethodFilter, MethodRouter, on};
 use platform::access::auth::permissions::Needs::{
-    self, Admin, Any, Api, ConfigApi, Nothing, Read, Silence, Subscription, WritePoints,
+    self, Admin, Any, Api, ConfigApi, Metrics, Nothing, Ping, Read, Silence, Subscription,
+    WritePoints,
 };
 
 use super::request::Accepted;
@@ -18,7 +19,7 @@ use super::response::ApiError;
 use super::{
     acknowledgements, alerts, apply, cluster, config, debug_vars, doctor, explain, history,
     incident, influxdb_query, logs, managed, metrics, problems, recordings, server, service_tests,
-    silences, storage, tasks, topics, users, write,
+    silences, storage, tasks, topics, users, write, write_token,
 };
 
 pub struct Route {
@@ -76,7 +77,7 @@ pub(super) fn needs_of_write(method: &Method, path: &str) -> Option<Needs> {
 pub(super) fn all() -> Vec<Route> {
     let mut all = vec![
         route("POST /cluster/query", WritePoints, write::query),
-        route("GET /metrics", Read, metrics::metrics),
+        route("GET /metrics", Metrics, metrics::metrics),
     ];
     all.extend(WRITES.map(|(path, needs)| route(&format!("POST {path}"), needs, write::write)));
     all.extend(v1().map(|route| Route { path: format!("/kapacitor/v1{}", route.path), ..route }));
@@ -94,7 +95,7 @@ fn v1() -> impl Iterator<Item = Route> {
     let restore = storage::restore.layer(Extension(storage::RestoreLock::default()));
 
     let own = vec![
-        route("GET /ping", Any, server::ping),
+        route("GET /ping", Ping, server::ping),
         route("GET /openapi.yaml", Any, server::openapi),
         route("GET /live", Nothing, server::ping),
         route("GET /ready", Nothing, server::ready),
@@ -140,6 +141,8 @@ fn v1() -> impl Iterator<Item = Route> {
         route("GET /users/{name}", Api, users::get),
         route("PATCH /users/{name}", Admin, users::patch),
         route("DELETE /users/{name}", Admin, users::delete),
+        route("POST /write-token", Admin, write_token::show).only(&[]),
+        route("POST /write-token/rotation", Admin, write_token::rotate).only(&[]),
         route("GET /logs", Api, logs::follow),
         route("POST /sideload/reload", Api, server::sideload),
     ];

@@ -147,7 +147,7 @@ pub(crate) async fn look_up(app: &App, id: String) -> ApiResult<Option<Silence>>
 /// True if the caller may have a silence of this length, which perhaps recurs.
 pub(crate) fn may_last(caller: &Caller, length: Duration, recurs: bool) -> bool {
     let is_short = length <= MAX_ANONYMOUS_MUTING && !recurs;
-    is_short || !caller.name().is_empty() || caller.has(Needs::Api)
+    is_short || caller.is_logged_in() || caller.has(Needs::Api)
 }
 
 /// `pending` are the silences that are to be added together with this one.

@@ -1,16 +1,15 @@
-//! `/users`: create, list, show, change, delete. Needs `[auth] enabled`.
+//! `/users`: create, list, show, change, delete. All members share these users.
 
 use app::App;
 use axum::body::Bytes;
 use axum::extract::Path;
 use axum::http::StatusCode;
+use dataplane::cluster::logins::{ChangeError, UserChange};
 use platform::access::auth::password_throttle::HashError;
-use platform::access::auth::users::{UserChange, UserError, Users};
 use platform::config::user::{Kind, Password, Permissions, User, check_name};
 use platform::system::logging::Secret;
 use serde::Deserialize;
 use serde_json::{Value as Json, json};
-use tokio::task::block_in_place;
 
 use super::AppState;
 use super::link::Link;
@@ -29,12 +28,11 @@ struct UserRequest {
 }
 
 pub(super) async fn list(app: AppState, params: Params) -> ApiResult {
-    let all = params.page(users(&app)?.all(), |user| &user.name)?;
+    let all = params.page(app.auth.users.all(), |user| &user.name)?;
     Ok(ok(&json!({"users": params.select(all.iter().map(|user| user_json(user)))?})))
 }
 
 pub(super) async fn create(app: AppState, body: Bytes) -> ApiResult {
-    let users = users(&app)?;
     let UserRequest { name, password, kind, permissions } = read(&body)?;
     if name.is_empty() {
         return Err(ApiError::bad("username is required"));
@@ -43,33 +41,26 @@ pub(super) async fn create(app: AppState, body: Bytes) -> ApiResult {
     let password = hash(&app, password).await?.ok_or(ApiError::bad("password is required"))?;
     let kind = kind.unwrap_or_default();
     let permissions = permissions.unwrap_or_default();
-    let user = block_in_place(|| users.create(User { name, kind, permissions, password }))?;
+    let user = User { name, kind, permissions, password };
+    app.logins.create_user(&user).await?;
     Ok(ok(&user_json(&user)))
 }
 
 pub(super) async fn get(app: AppState, name: Path<String>) -> ApiResult {
-    let user = users(&app)?.find(&name).ok_or(UserError::Missing)?;
+    let user = app.auth.user(&name).ok_or(ChangeError::Missing)?;
     Ok(ok(&user_json(&user)))
 }
 
 pub(super) async fn patch(app: AppState, name: Path<String>, body: Bytes) -> ApiResult {
-    let users = users(&app)?;
     let UserRequest { password, kind, permissions, .. } = read(&body)?;
     let change = UserChange { kind, permissions, password: hash(&app, password).await? };
-    let user = block_in_place(|| users.change(&name, change))?;
+    let user = app.logins.change_user(&name, change).await?;
     Ok(ok(&user_json(&user)))
 }
 
 pub(super) async fn delete(app: AppState, name: Path<String>) -> ApiResult {
-    let users = users(&app)?;
-    block_in_place(|| users.delete(&name))?;
+    app.logins.delete_user(&name).await?;
     Ok(no_content())
-}
-
-fn users(app: &App) -> ApiResult<&Users> {
-    let none =
-        || ApiError::missing("user management is disabled: set [auth] enabled = true and restart");
-    app.auth.users.as_ref().ok_or_else(none)
 }
 
 /// Hashes a password. Returns `None` for an empty one.
@@ -84,15 +75,18 @@ async fn hash(app: &App, password: String) -> ApiResult<Option<Password>> {
     })
 }
 
-impl From<UserError> for ApiError {
-    fn from(error: UserError) -> Self {
+impl From<ChangeError> for ApiError {
+    fn from(error: ChangeError) -> Self {
         match error {
-            UserError::Exists => {
+            ChangeError::Exists => {
                 Self::new(StatusCode::CONFLICT, format!("failed to create user: {error}"))
             }
-            UserError::Missing => Self::missing(error),
-            UserError::InFile(_) => Self::new(StatusCode::CONFLICT, error),
-            UserError::Disk(_) => Self::failed(error),
+            ChangeError::Missing => Self::missing(error),
+            ChangeError::InFile(_) | ChangeError::TokenIsConfigured => {
+                Self::new(StatusCode::CONFLICT, error)
+            }
+            ChangeError::Disk(_) => Self::failed(error),
+            ChangeError::Member(error) => error.into(),
         }
     }
 }

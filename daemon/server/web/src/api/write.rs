@@ -9,7 +9,7 @@ use app::App;
 use axum::Extension;
 use axum::body::Bytes;
 use axum::extract::{DefaultBodyLimit, FromRequest as _, Request};
-use axum::http::{HeaderValue, StatusCode, Uri, header};
+use axum::http::{HeaderMap, HeaderValue, StatusCode, Uri, header};
 use axum::response::Response;
 use dataplane::input::gzip::GzipError;
 use dataplane::input::ingest::Written;
@@ -42,8 +42,7 @@ pub(super) async fn write(
     mut request: Request,
 ) -> Response {
     let uri = request.uri().clone();
-    let encoding = request.headers().get(header::CONTENT_ENCODING);
-    let packed = encoding.is_some_and(|name| name.as_bytes().eq_ignore_ascii_case(b"gzip"));
+    let packed = is_packed(request.headers());
     DefaultBodyLimit::max(BODY_LIMIT).apply(&mut request);
     let accept = async {
         let lines = Bytes::from_request(request, &()).await;
@@ -83,6 +82,11 @@ pub(super) async fn write(
         response.headers_mut().insert(header::CONNECTION, HeaderValue::from_static("close"));
     }
     response
+}
+
+pub(super) fn is_packed(headers: &HeaderMap) -> bool {
+    let encoding = headers.get(header::CONTENT_ENCODING);
+    encoding.is_some_and(|name| name.as_bytes().eq_ignore_ascii_case(b"gzip"))
 }
 
 async fn write_to_all(app: &App, write: Write) -> ApiResult<Written> {
@@ -147,7 +151,7 @@ impl From<WriteError> for ApiError {
 
 /// Returns the database, retention policy and time precision of a write. `default_policy` is that
 /// of the configuration.
-fn target(uri: &Uri, default_policy: &str) -> ApiResult<(Str, Str, Precision)> {
+pub(super) fn target(uri: &Uri, default_policy: &str) -> ApiResult<(Str, Str, Precision)> {
     let params = Params::from_uri(uri);
     params.check(Accepted::default())?;
     let (name, default_precision) = match uri.path().trim_start_matches("/cluster") {

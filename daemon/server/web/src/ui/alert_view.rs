@@ -22,14 +22,14 @@ use tokio::task::block_in_place;
 
 use self::timeline::timeline;
 use self::told::told;
-use self::values::{Values, has_no_numbers, parse_range, read_plot};
+use self::values::{Values, has_no_numbers, needs_login, parse_range, read_plot};
 use super::acknowledging::{self, Submitted};
 use super::incidents_view::incident_address;
 use super::layout::{self, Tab, card, task_address};
 use super::level_strip::{DAY, strip};
 use super::rows::{headline, silence_address};
 use super::text::{
-    LINE, NAME, PARAGRAPH, address, badge, cut, exact_tag, literal, moment, pair, period,
+    LINE, NAME, PARAGRAPH, address, badge, cut, exact_tag, literal, moment, pair, period, tag_pair,
 };
 use super::viewer::Viewer;
 use super::{PageResult, form, inspect_task};
@@ -44,8 +44,10 @@ pub(super) async fn show(app: AppState, viewer: Viewer, params: Params) -> PageR
     let story = incident::find(&app, params.get("id"), &params).await?;
     let task = app.tasks.task(&story.alert.origin.task).map(|(task, _)| task);
     let task = task.as_ref();
+    let needs_login = needs_login(&app, &viewer.caller);
+    let plotted = task.filter(|_| !needs_login);
     let (inspection, plot) =
-        tokio::join!(inspect(&app, &story), read_plot(&app, &story, task, range));
+        tokio::join!(inspect(&app, &story), read_plot(&app, &story, plotted, range));
     let shows_script = viewer.caller.has(Needs::Api);
     let modified = task.map(|task| task.modified);
     let has_no_numbers = !story.is_firing
@@ -58,6 +60,7 @@ pub(super) async fn show(app: AppState, viewer: Viewer, params: Params) -> PageR
         modified,
         has_no_numbers,
         shows_script,
+        needs_login,
     };
     let range_address = |range: &str| {
         let incident = ["topic", "id", "rule", "at"].map(|name| (name, params.get(name)));
@@ -310,7 +313,7 @@ fn about(story: &Story, shows_fields: bool) -> Html {
                 dt { "Tags" }
                 dd .tags {
                     @for (name, value) in tags.iter().take(MAX_ITEMS) {
-                        a .tag href=(with_tag(name, value)) { (pair(name, value)) } " "
+                        a .tag href=(with_tag(name, value)) { (tag_pair(name, value)) } " "
                     }
                 }
             }

@@ -18,7 +18,7 @@ use crate::graph::Out;
 use crate::message::GroupedPoint;
 use crate::node::alert::{Alert, AlertNode};
 use crate::node::{RunningNode as _, StartContext};
-use crate::{ClockStep, Outage, USUAL_AGE};
+use crate::{ClockStep, Outage, TaskInput, USUAL_AGE};
 
 /// The field with the reason for the outage; empty if there is none.
 const REASON: &str = "influxdb";
@@ -39,6 +39,7 @@ pub(super) struct OutageWatch {
     /// See [`Deadman::fires_only_on_silence`].
     fires_only_on_silence: bool,
     is_batch: bool,
+    input: TaskInput,
     /// The id of the events about InfluxDB.
     id: Str,
     /// Who gets them: the topic, or the `id` if the script has handlers of its own.
@@ -80,6 +81,7 @@ impl OutageWatch {
             writer_delay: start.plan.writer_delay(start.settings),
             fires_only_on_silence,
             is_batch: start.plan.task_type() == TaskType::Batch,
+            input: start.plan.input(start.settings),
             id,
             audience,
             alert: AlertNode::start(about_influxdb.into(), start)?,
@@ -105,6 +107,10 @@ impl OutageWatch {
         }
 
         let is_silent = fields.get("emitted").and_then(Value::as_float) == Some(0.0);
+        if (is_silent || !self.fires_only_on_silence) && self.lacks_refused_points(count, out) {
+            return false;
+        }
+
         let outage =
             out.outage(time.minus(self.grace)).filter(|outage| self.matters(outage, *time));
         let Some(outage) = outage.filter(|outage| !self.is_bypassed(outage, *time, is_silent))
@@ -140,6 +146,13 @@ impl OutageWatch {
     pub(super) fn clock_stepped(&mut self, step: ClockStep) {
         self.stepped_until = Some(step.now.plus(self.interval).plus(self.interval));
         self.set_back_to = step.is_back().then_some(step.now);
+    }
+
+    /// True if the group's host is up, but isn't allowed to write. The second interval covers the
+    /// time that other members take to report their refusals.
+    fn lacks_refused_points(&self, count: &GroupedPoint, out: &Out<'_>) -> bool {
+        let since = count.point.time.minus(self.interval).minus(self.interval);
+        out.has_refused_points(&self.input, &count.point.tags, since)
     }
 
     /// True for a count just after the clock was set back. While the clock was ahead, polled points

@@ -84,7 +84,7 @@ const fn kind(name: &'static str, delay: Duration, find: Find) -> ProblemKind {
 }
 
 /// All kinds, the worst first.
-pub(super) const KINDS: [ProblemKind; 43] = [
+pub(super) const KINDS: [ProblemKind; 44] = [
     kind(RESTORED, Duration::ZERO, restored),
     kind(RECEIVER, RETRY, receivers),
     kind(MUTED, Duration::ZERO, super::routing::mutings),
@@ -96,6 +96,7 @@ pub(super) const KINDS: [ProblemKind; 43] = [
     kind("disk", Duration::ZERO, super::storage::disk),
     kind("influxdb", RETRY, influxdbs),
     kind("subscription", Duration::ZERO, subscriptions),
+    kind("refused-writes", Duration::ZERO, super::refused_writes::find),
     kind("polling", POLL_RETRY, failing_polls),
     kind("no-source", RESTART, unconnected_databases),
     kind("no-points", Duration::ZERO, silent_databases),
@@ -565,7 +566,11 @@ fn users(seen: &Observation<'_>) -> Vec<Symptom> {
             "fix the users-file",
         )
     };
-    seen.app.auth.trouble().map(found).into_iter().collect()
+    let tokens = seen.app.auth.write_tokens.trouble().map(|why| {
+        let text = format!("still using the previous write tokens: {why}");
+        symptom("write tokens", text, "fix the write-tokens-file")
+    });
+    seen.app.auth.trouble().map(found).into_iter().chain(tokens).collect()
 }
 
 fn waiting_points(seen: &Observation<'_>) -> Vec<Symptom> {

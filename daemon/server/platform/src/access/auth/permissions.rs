@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use influx::subscription_plan::SUBSCRIBER;
 
+use super::anonymous::AnonymousRights;
 use super::subscription_tokens::Grant;
 use crate::config::user::{Kind, Permission, Permissions, User};
 
@@ -14,6 +15,10 @@ use crate::config::user::{Kind, Permission, Permissions, User};
 pub enum Needs {
     /// Not even a login.
     Nothing,
+    /// Like `Any`, but open to everyone by default.
+    Ping,
+    /// Like `Read`, but open to everyone by default.
+    Metrics,
     /// Any permission.
     Any,
     Read,
@@ -34,7 +39,7 @@ impl Needs {
     pub fn permission(self) -> Option<&'static str> {
         match self {
             Self::Nothing | Self::Subscription | Self::Admin => None,
-            Self::Any | Self::Read => Some("read"),
+            Self::Ping | Self::Metrics | Self::Any | Self::Read => Some("read"),
             Self::Silence => Some("silence"),
             Self::WritePoints => Some("write_points"),
             Self::Api => Some("api"),
@@ -43,15 +48,20 @@ impl Needs {
     }
 
     pub(crate) fn is_met_by(self, permissions: &Permissions) -> bool {
+        let needs = match self {
+            Self::Ping => Self::Any,
+            Self::Metrics => Self::Read,
+            other => other,
+        };
         let meets = |permission| match permission {
             // `exec` limits handlers, not routes: see `exec_permission.rs`.
             Permission::None | Permission::Exec => false,
-            Permission::Read => matches!(self, Self::Any | Self::Read),
-            Permission::Silence => matches!(self, Self::Any | Self::Silence),
-            Permission::WritePoints => matches!(self, Self::Any | Self::WritePoints),
-            Permission::Api => matches!(self, Self::Any | Self::Read | Self::Silence | Self::Api),
-            Permission::ConfigApi => matches!(self, Self::Any | Self::ConfigApi),
-            Permission::All => !matches!(self, Self::Subscription | Self::Admin),
+            Permission::Read => matches!(needs, Self::Any | Self::Read),
+            Permission::Silence => matches!(needs, Self::Any | Self::Silence),
+            Permission::WritePoints => matches!(needs, Self::Any | Self::WritePoints),
+            Permission::Api => matches!(needs, Self::Any | Self::Read | Self::Silence | Self::Api),
+            Permission::ConfigApi => matches!(needs, Self::Any | Self::ConfigApi),
+            Permission::All => !matches!(needs, Self::Subscription | Self::Admin),
         };
         self == Self::Nothing || permissions.iter().any(meets)
     }
@@ -65,6 +75,8 @@ pub enum Identity {
     User(Arc<User>),
     /// An InfluxDB with the token of a subscription.
     Subscriber(Arc<Grant>),
+    /// Holds a write token.
+    Writer,
 }
 
 /// The sender of a request.
@@ -72,8 +84,8 @@ pub enum Identity {
 pub struct Caller {
     pub identity: Identity,
     pub address: IpAddr,
-    /// `[auth] anonymous`. A login only adds to these permissions.
-    pub anonymous: Arc<Permissions>,
+    /// A login only adds to these rights.
+    pub anonymous: Arc<AnonymousRights>,
 }
 
 impl Caller {
@@ -84,7 +96,13 @@ impl Caller {
             Identity::Admin => "admin",
             Identity::User(user) => &user.name,
             Identity::Subscriber(_) => SUBSCRIBER,
+            Identity::Writer => "~writer",
         }
+    }
+
+    /// True for a user or an admin. The tokens of writers don't count.
+    pub fn is_logged_in(&self) -> bool {
+        matches!(self.identity, Identity::Admin | Identity::User(_))
     }
 
     /// The name under which its changes are recorded: that of its login, or else one such as
@@ -107,7 +125,7 @@ impl Caller {
     }
 
     pub fn has(&self, needs: Needs) -> bool {
-        needs.is_met_by(&self.anonymous)
+        self.anonymous.meet(needs)
             || match &self.identity {
                 Identity::Anonymous => false,
                 Identity::Admin => true,
@@ -115,8 +133,12 @@ impl Caller {
                     user.kind == Kind::Admin || needs.is_met_by(&user.permissions)
                 }
                 Identity::Subscriber(_) => {
-                    matches!(needs, Needs::Any | Needs::WritePoints | Needs::Subscription)
+                    matches!(
+                        needs,
+                        Needs::Ping | Needs::Any | Needs::WritePoints | Needs::Subscription
+                    )
                 }
+                Identity::Writer => matches!(needs, Needs::Ping | Needs::WritePoints),
             }
     }
 
@@ -142,7 +164,10 @@ mod tests {
     use crate::config::user::Password;
 
     fn caller(identity: Identity, anonymous: &[Permission]) -> Caller {
-        let anonymous = Arc::new(anonymous.to_vec().into());
+        let anonymous = Arc::new(AnonymousRights {
+            permissions: anonymous.to_vec().into(),
+            may_monitor: false,
+        });
         Caller { identity, address: [192, 0, 2, 1].into(), anonymous }
     }
 
@@ -163,7 +188,7 @@ mod tests {
     fn each_permission_meets_its_needs() {
         use Permission::{All, Api, ConfigApi, Exec, Read, Silence, WritePoints};
         let normal = |permission| user(Kind::Normal, &[permission]);
-        let cases: [(Identity, &[Permission], &str); 14] = [
+        let cases: [(Identity, &[Permission], &str); 15] = [
             (Identity::Anonymous, &[], ""),
             (Identity::Anonymous, &[Read, WritePoints, Silence], "Any Read Silence WritePoints"),
             (Identity::Anonymous, &[All], "Any Read Silence WritePoints Api ConfigApi"),
@@ -182,6 +207,7 @@ mod tests {
             ),
             (Identity::Admin, &[], "Any Read Silence WritePoints Api ConfigApi Subscription Admin"),
             (subscriber(), &[], "Any WritePoints Subscription"),
+            (Identity::Writer, &[], "WritePoints"),
         ];
         let all = [
             Needs::Any,

@@ -22,7 +22,7 @@ pub(super) static SECTIONS: &[ConfigSection] = &[
         /// Address to listen on for the HTTP API, as host:port. If you omit the host, the member
         /// listens on all interfaces.
         "bind-address" = Text(":9092");
-        /// Require authentication even for reading, writing points and silencing alerts (see [auth]
+        /// Require authentication even from local clients, and for /metrics and /ping (see [auth]
         /// anonymous). Requires [auth] enabled = true.
         "auth-enabled" = Bool(false);
         /// Origins that are allowed to call the API from a browser, as http://HOST:PORT. If empty,
@@ -38,7 +38,8 @@ pub(super) static SECTIONS: &[ConfigSection] = &[
         /// URL that users open to reach the web UI, such as https://kapacitor.example.com.
         /// Notifications from handlers with `notify` link to this URL, and pages served from it are
         /// allowed to make changes. If it includes a path, the web UI and the API are also served
-        /// under that path. If empty, notifications don't link to the web UI.
+        /// under that path. If empty, notifications don't link to the web UI. If its host isn't
+        /// localhost, no client counts as local (see [auth] anonymous).
         "external-url" = Text("");
         /// Log one line per request. Successful reads and point writes are logged at DEBUG level.
         "log-enabled" = Bool(true);
@@ -68,8 +69,8 @@ pub(super) static SECTIONS: &[ConfigSection] = &[
         "max-version" = Text("");
     }),
     ConfigSection::table("auth", "Authentication and permissions for the HTTP API.").with(keys! {
-        /// Enable users and permissions. To require authentication, also set [http] auth-enabled =
-        /// true.
+        /// Read users-file, and allow [http] auth-enabled. The write token and the users from
+        /// `kapacitorctl user add` work without this option.
         "enabled" = Bool(false);
         /// YAML file with a list of users, each with a name, a password or password-hash (bcrypt),
         /// a type (normal or admin) and permissions. The file is reloaded when it changes. These
@@ -83,10 +84,18 @@ pub(super) static SECTIONS: &[ConfigSection] = &[
         /// to log in, and to crack a password.
         "bcrypt-cost" = Int(10);
         /// Permissions for unauthenticated requests: read, silence, write_points, api, config_api
-        /// or all. "default" means read, write_points and silence, or no permissions if [http]
+        /// or all. Listed permissions apply to every client. "default" allows /metrics and /ping,
+        /// and gives only local clients read, write_points and silence. It allows nothing if [http]
         /// auth-enabled is set. With all, anyone who can reach the API can read and change
         /// everything.
         "anonymous" = List(&["default"]);
+        /// Token that can only write points: 16 to 256 characters, without spaces or colons. Use the
+        /// same token on all members. If this and write-tokens-file are empty, the cluster generates
+        /// a token, which `kapacitorctl write-token show` prints.
+        "write-token" = Secret("");
+        /// File with one write token per line. All of them are accepted, along with write-token. The
+        /// file is reloaded when it changes.
+        "write-tokens-file" = Text("");
         /// HTTP header that a single sign-on proxy uses to pass the authenticated username, such as
         /// X-Forwarded-User. These users get their permissions from the users-file.
         "user-header" = Text("");

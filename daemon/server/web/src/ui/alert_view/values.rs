@@ -8,6 +8,7 @@ use engine::{JudgedField, JudgedValues};
 use maud::{Html, html};
 use model::{Duration, Str, Time};
 use notify::AlertRecord;
+use platform::access::auth::permissions::{Caller, Needs};
 use replay::{Plot, SLOTS, Timeline};
 use rules::inspect::overview::{TaskInspection, plan_with_vars};
 use rules::preview::incident_plots::{IncidentPlot, PlotRange, PlotRequest};
@@ -32,6 +33,15 @@ pub(super) fn parse_range(text: &str) -> ApiResult<PlotRange> {
     range.ok_or_else(|| {
         ApiError::bad(format!("invalid range {text:?}: expected incident, day or week"))
     })
+}
+
+/// True if an InfluxDB keeps its values from clients without a login, and the caller is one. With
+/// `api`, a caller could query them anyway.
+pub(super) fn needs_login(app: &App, caller: &Caller) -> bool {
+    let config = app.overrides.in_effect();
+    !caller.is_logged_in()
+        && !caller.has(Needs::Api)
+        && config.influxdb.iter().any(|influxdb| influxdb.enabled && influxdb.has_credentials())
 }
 
 /// Returns `None` if the alert has no task, or its task was deleted.
@@ -79,6 +89,8 @@ pub(super) struct Values<'a> {
     pub(super) has_no_numbers: bool,
     /// True for a reader who may see the script, which conditions and errors quote.
     pub(super) shows_script: bool,
+    /// See [`needs_login`].
+    pub(super) needs_login: bool,
 }
 
 impl Values<'_> {
@@ -117,6 +129,10 @@ impl Values<'_> {
             return html! { @for field in fields { (point_count(field, *interval, story.is_ongoing())) } };
         }
         match &self.plot {
+            _ if self.needs_login => html! {
+                p #no-plot .meta { "InfluxDB requires a login, so its values do too." }
+                p { a .button href="login" { "Log in to see the values" } }
+            },
             Some(IncidentPlot::Ready(timeline)) if !timeline.plots.is_empty() => html! {
                 @for plot in &timeline.plots { (figure(story, timeline, plot)) }
                 @if let Some(modified) = self.modified.filter(|time| *time > story.incident.start) {
