@@ -1,7 +1,7 @@
 //! The flags and arguments that select alerts. They are the same for all commands.
 
 use model::Str;
-use notify::{InvalidSelector, Matchers, Selector};
+use notify::{Field, InvalidSelector, Matcher, Matchers, Selector};
 
 use crate::command::{Call, CommandResult, Failure};
 use crate::flags::Flag;
@@ -46,6 +46,28 @@ impl Call {
                 "{alert} was treated as an alert ID. To select by that tag, use -tag '{alert}'.\n"
             )
         })
+    }
+
+    /// Advice for a selector without results, if alerts have a tag that looks like one of its
+    /// matchers. A shell removes the quotes from a pasted `"topic"=site/door`.
+    pub(crate) async fn advice_on_tags(&self, selector: &Selector) -> String {
+        let mut advice = String::new();
+        for matcher in selector.matchers.iter() {
+            let field = matcher.field();
+            let Some(value) = matcher.only_value().filter(|_| !matches!(field, Field::Tag(_)))
+            else {
+                continue;
+            };
+            let mut by_tag = Selector::default();
+            by_tag.matchers.push(Matcher::exact(Field::Tag(field.to_string()), value));
+            let Ok(client) = self.client() else { break };
+            if client.alerts(&by_tag, None).await.is_ok_and(|found| !found.alerts.is_empty()) {
+                advice.extend([format!(
+                    "To select by the tag named {field}, use -tag '{matcher}'.\n"
+                )]);
+            }
+        }
+        advice
     }
 
     fn selector_with(&self, matchers: &[&str], alert: Option<&str>) -> Result<Selector, Failure> {
@@ -93,6 +115,7 @@ pub(crate) async fn change_and_report(
         if lines.is_empty() {
             unmatched.push(selector.to_string());
             advice.extend(call.advice_on_id(&selector));
+            advice += &call.advice_on_tags(&selector).await;
         }
         changed += &lines;
     }

@@ -128,7 +128,7 @@ async fn add(call: Call) -> CommandResult {
         return Err(Failure::Usage("the silence would end in the past: check -from".to_owned()));
     }
     let added = call.client()?.add_silence(&silence).await?;
-    Ok(render_saved(added, &silence.selector))
+    Ok(render_saved(&call, added, &silence.selector).await)
 }
 
 async fn extend(call: Call) -> CommandResult {
@@ -161,7 +161,8 @@ async fn edit(call: Call) -> CommandResult {
     let end = length.map(|length| begin.unwrap_or(old.begin).max(dates::now()).plus(length));
     let edit = SilenceEdit { selector, begin, end, during, author: author(&call), comment };
     let saved = call.client()?.edit_silence(id, &edit).await?;
-    Ok(render_saved(saved, if edit.selector.is_empty() { &old.selector } else { &edit.selector }))
+    let selector = if edit.selector.is_empty() { &old.selector } else { &edit.selector };
+    Ok(render_saved(&call, saved, selector).await)
 }
 
 async fn find(call: &Call, id: &str) -> Result<Silence, Failure> {
@@ -171,9 +172,13 @@ async fn find(call: &Call, id: &str) -> Result<Silence, Failure> {
 }
 
 /// The id, and a note on what the silence matches.
-fn render_saved(SavedSilence { id, alerts }: SavedSilence, selector: &Selector) -> Output {
+async fn render_saved(call: &Call, saved: SavedSilence, selector: &Selector) -> Output {
+    let SavedSilence { id, alerts } = saved;
     let plural = if alerts == 1 { "" } else { "s" };
     let mut note = format!("The silence currently matches {alerts} alert{plural}.\n");
+    if alerts == 0 {
+        note += &call.advice_on_tags(selector).await;
+    }
     if selector.matches_all() {
         note += "The silence mutes all rules, so the heartbeat stops while it is active.\n";
     }

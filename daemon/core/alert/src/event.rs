@@ -155,7 +155,8 @@ pub struct Data {
     pub series: Series,
     pub annotations: Annotations,
     /// The tags that the latest points of its group shared when the level last rose, other than
-    /// those of the group. Read them with [`Data::alert_tags`].
+    /// those of the group, and the [`crate::ALERT_NAME`] that its points had when the alert began.
+    /// Read them with [`Data::alert_tags`].
     pub gained_tags: Tags,
     pub inhibits: Arc<[Inhibit]>,
     /// The values that the conditions have read. Empty if the rule has its own message.

@@ -213,7 +213,8 @@ fn tags(body: &Body, title: &str) -> Vec<String> {
         mentions(title, &format!("{name}={value}")) || (!is_ambiguous && mentions(title, value))
     };
     let tags = body.data.tags.iter().filter(|(name, value)| {
-        &**name != ALERT_NAME && !value.is_empty() && !is_said(name, value)
+        let is_task = &**name == ALERT_NAME && *value == body.data.task;
+        !is_task && !value.is_empty() && !is_said(name, value)
     });
     let tags =
         tags.map(|(name, value)| format!("{}={}", fit(name, MAX_NAME), fit(value, MAX_NAME)));

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use client::alerts::{Alert, AlertList};
 use jiff::tz::TimeZone;
+use notify::{Field, Matcher};
 
 use crate::command::{Call, Command, CommandResult, FORMAT, Failure};
 use crate::dates::reformat;
@@ -60,6 +61,7 @@ async fn list(call: Call) -> CommandResult {
         let found = client.alerts(&selector, state).await?;
         if found.alerts.is_empty() {
             advice.extend(call.advice_on_id(&selector));
+            advice += &call.advice_on_tags(&selector).await;
         }
         all.alerts.extend(found.alerts);
         all.incomplete |= found.incomplete;
@@ -94,7 +96,10 @@ fn row(alert: &Alert, zone: &TimeZone) -> [String; 6] {
     state.extend(
         alert.no_data_since.as_ref().map(|since| format!(", no data since {}", time(since))),
     );
-    let tags: Vec<_> = alert.tags.iter().map(|(name, value)| format!("{name}={value}")).collect();
+    // As matchers, so that they can be pasted.
+    let tags = alert.tags.iter();
+    let tags = tags.map(|(name, value)| Matcher::exact(Field::Tag(name.to_string()), value));
+    let tags: Vec<_> = tags.map(|matcher| matcher.to_string()).collect();
     let message = summary(&alert.message);
     [
         alert.id.to_string(),

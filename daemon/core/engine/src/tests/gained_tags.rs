@@ -188,3 +188,41 @@ fn only_later_points_can_tell_if_another_measurement_or_an_unknown_name_excludes
         assert_eq!(plan(from).may_be_out_of_reach(&old)("alert2", &tags), is_in_doubt, "{from}");
     }
 }
+
+/// The `alertname` of each event.
+fn names(bench: &Bench) -> Vec<String> {
+    let bodies = bench.topics.raised.iter().map(|(_, body)| body);
+    let names = bodies.filter_map(|body| body.data.alert_tags().get(alert::ALERT_NAME));
+    names.map(ToString::to_string).collect()
+}
+
+#[test]
+fn a_tag_named_alertname_names_the_alert() {
+    let each_point = ALERT.replace(".stateChangesOnly()", "");
+    for script in [
+        format!("{FROM}{ALERT}"),
+        format!("{FROM}{each_point}"),
+        format!("{FROM}{MEAN}{ALERT}"),
+        format!("stream|from().groupBy('alertname'){MEAN}{ALERT}"),
+    ] {
+        let mut bench = start(&script);
+        write(&mut bench, 0..3, &["alertname=DiskFull,host=a v=9"]);
+        let mut names = names(&bench);
+        names.dedup();
+        assert_eq!(names, ["DiskFull"], "{script}");
+    }
+}
+
+#[test]
+fn an_alert_that_begins_among_older_members_is_named_after_its_task_until_it_ends() {
+    let settings = ordered_settings();
+    settings.rollout.set_complete(false);
+    let script = format!(r#"stream|from().groupBy('alertname'){ALERT}.warn(lambda: "v" > 1)"#);
+    let mut bench = Bench::start(&script, &settings).expect("valid");
+    write(&mut bench, 0..2, &["alertname=DiskFull v=2"]);
+    settings.rollout.set_complete(true);
+    write(&mut bench, 2..4, &["alertname=DiskFull v=9"]);
+    write(&mut bench, 4..6, &["alertname=DiskFull v=0"]);
+    write(&mut bench, 6..8, &["alertname=DiskFull v=9"]);
+    assert_eq!(names(&bench), ["t", "t", "t", "DiskFull"]);
+}

@@ -6,7 +6,7 @@
 
 use std::sync::Arc;
 
-use alert::{Body, Event, Level};
+use alert::{ALERT_NAME, Body, Event, Level};
 use model::{Duration, Time};
 use serde_json::{Map, Value, json};
 
@@ -99,7 +99,7 @@ fn labels(c: &Context<'_>, level: Level) -> Result<Option<Map<String, Value>>, S
     let tags = data.tags.iter().map(|(name, value)| (label_name(name), Value::from(&**value)));
     let mut labels: Map<String, Value> = tags.collect();
     let name = if data.task.is_empty() { id } else { &data.task };
-    labels.insert("alertname".to_owned(), (&**name).into());
+    labels.entry(ALERT_NAME).or_insert_with(|| (&**name).into());
     labels.insert("alert_id".to_owned(), (&**id).into());
     labels.insert("severity".to_owned(), level.name().to_lowercase().into());
     let body = Arc::new(Body { level, ..c.body().clone() });
@@ -154,6 +154,13 @@ mod tests {
         let back = NOW.plus(refresh).plus(Duration::from_secs(3600)).plus(refresh);
         let alerts = sent(json!({}), Level::Critical, body());
         assert!(time_of(&alerts[0], "endsAt") > back.to_timestamp(), "{alerts:?}");
+    }
+
+    #[test]
+    fn the_name_of_the_alert_wins_over_its_task() {
+        let mut body = body();
+        body.data.tags = body.data.tags.with(ALERT_NAME.into(), "DiskFull".into());
+        assert_eq!(sent(json!({}), Level::Ok, body)[0]["labels"][ALERT_NAME], "DiskFull");
     }
 
     #[test]

@@ -1,6 +1,6 @@
 //! Applies the matchers of a question to the series of a task.
 
-use alert::{ALERT_NAME, Level};
+use alert::Level;
 use model::{Str, Tags};
 use notify::{Field, Matcher, Matchers};
 
@@ -34,9 +34,9 @@ impl SeriesSelection {
         selection
     }
 
-    /// Selects by those tags of an alert that its data can have.
+    /// Selects by the tags that an alert has from its points.
     pub(super) fn from_alert<'a>(tags: impl Iterator<Item = (&'a Str, &'a Str)>) -> Self {
-        let data_tags = tags.filter(|(name, value)| &***name != ALERT_NAME && !value.is_empty());
+        let data_tags = tags.filter(|(_, value)| !value.is_empty());
         let tags = data_tags.map(|(name, value)| (name.clone(), value.clone())).collect();
         Self { tags, ..Self::default() }
     }
@@ -58,11 +58,15 @@ impl SeriesSelection {
     pub(super) fn fits_alert(&self, task: &str, story: &Story<'_>) -> bool {
         let alert = story.active.map(|active| &active.alert);
         self.others.iter().all(|matcher| match matcher.field() {
-            _ if matcher.is_about_task() => matcher.accepts(task),
+            Field::Task => matcher.accepts(task),
+            Field::Tag(name) if matcher.is_about_task() => {
+                let own = alert.and_then(|alert| alert.origin.alert_tags().get(name));
+                matcher.accepts(own.map_or(task, |name| name))
+            }
             Field::Topic => matcher.accepts(story.path.options.topic.as_deref().unwrap_or("")),
             Field::Alert => matcher.accepts(alert.map_or("", |alert| &alert.id)),
             Field::Level => matcher.accepts(alert.map_or(Level::Ok, |alert| alert.level).name()),
-            Field::Task | Field::Tag(_) => true,
+            Field::Tag(_) => true,
         })
     }
 

@@ -156,7 +156,9 @@ async fn find_alert(
     if let Some(last) = incidents.last() {
         let record = incident.as_ref().map_or(last.last(), IncidentAt::rise);
         let task = record.task.to_string();
-        let selection = SeriesSelection::from_alert(record.tags.iter());
+        let is_task = |name: &str, value: &str| name == alert::ALERT_NAME && value == task;
+        let tags = record.tags.iter().filter(|(name, value)| !is_task(name, value));
+        let selection = SeriesSelection::from_alert(tags);
         return Ok(Some(Subject {
             task,
             alert: Some(id.into()),
@@ -183,7 +185,7 @@ async fn find_current(app: &App, task: &str, id: &str) -> ExplainResult<Option<S
     Ok(found.into_iter().next().map(|current| Subject {
         task: current.alert.origin.task.to_string(),
         alert: Some(current.alert.id.clone()),
-        selection: SeriesSelection::from_alert(current.alert.origin.alert_tags().iter()),
+        selection: SeriesSelection::from_alert(current.alert.origin.alert_tags().without_task()),
         incident: None,
         current: Some(current),
     }))

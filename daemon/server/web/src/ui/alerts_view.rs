@@ -18,7 +18,7 @@ use super::groups::{GroupedBy, Grouping, ListedGroup, TagCounts};
 use super::layout::{self, Tab, first_row, paged};
 use super::rows::{group_row, incomplete_notice};
 use super::text::{
-    NAME, PARAGRAPH, address, count, cut, element_id, level_word, number, pair, period, term,
+    NAME, PARAGRAPH, address, count, cut, element_id, level_word, number, period, tag_pair, term,
 };
 use super::viewer::Viewer;
 use super::{PageResult, bulk_actions, form, selected_rows};
@@ -159,7 +159,7 @@ fn explanation(firing: &[ListedAlert<'_>], silenced: usize) -> Html {
         groups.iter().find(is_flood).map(|group| (group.key, count(group.alerts.len(), "alert")));
     html! {
         @match flood {
-            Some((GroupedBy::Tag(name, value), alerts)) => { (alerts) " share " b { (pair(name, value)) } "." }
+            Some((GroupedBy::Tag(name, value), alerts)) => { (alerts) " share " b { (tag_pair(name, value)) } "." }
             Some((GroupedBy::Task(task), alerts)) => { (alerts) " come from task " b { (cut(task, NAME)) } "." }
             _ if !firing.is_empty() => {}
             _ if silenced > 0 => { "Nothing is firing, apart from " (count(silenced, "silenced alert")) "." }

@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-use alert::{ALERT_NAME, CurrentAlert, Level};
+use alert::{CurrentAlert, Level};
 use app::status::alerts::ListedAlert;
 use model::{Str, Time};
 
@@ -39,9 +39,9 @@ pub(super) struct ListedGroup<'a> {
 /// The number of alerts by tag name and value.
 pub(super) struct TagCounts<'a>(BTreeMap<&'a str, BTreeMap<&'a str, usize>>);
 
-/// The tags of an alert without `alertname`, which lists show as its task.
+/// The tags of an alert without its task, which lists show separately.
 pub(super) fn data_tags(alert: &CurrentAlert) -> impl Iterator<Item = (&Str, &Str)> {
-    alert.origin.alert_tags().iter().filter(|(name, _)| ***name != *ALERT_NAME)
+    alert.origin.alert_tags().without_task()
 }
 
 impl<'a> TagCounts<'a> {

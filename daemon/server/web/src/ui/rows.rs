@@ -14,8 +14,8 @@ use super::narrowing::{self, Condition};
 use super::new_silence_view::preview_address;
 use super::selected_rows::{alert_box, group_box, group_id};
 use super::text::{
-    LINE, NAME, address, badge, count, cut, element_id, level_word, literal, moment, number, pair,
-    period,
+    LINE, NAME, address, badge, count, cut, element_id, level_word, literal, moment, number,
+    period, tag_pair,
 };
 
 /// Alerts shown in an open group. A link leads to all of them.
@@ -179,7 +179,7 @@ fn rule_link(task: &str, filter: &AlertFilter) -> Html {
 fn tag_links(tags: &[(&str, &str)], filter: &AlertFilter) -> Html {
     html! {
         @for (name, value) in tags.iter().take(ROW_TAGS) {
-            (filter_link(Condition::Tag(name, value), filter, &pair(name, value)))
+            (filter_link(Condition::Tag(name, value), filter, &tag_pair(name, value)))
         }
         @if tags.len() > ROW_TAGS { span { "and " (count(tags.len() - ROW_TAGS, "more tag")) } " " }
     }

@@ -120,6 +120,11 @@ pub(super) fn pair(name: &str, value: &str) -> Html {
     html! { span .key { (cut(name, NAME)) "=" } (cut(value, NAME)) }
 }
 
+/// Like [`pair`], with the name as a matcher spells it, so that it can be pasted into a search.
+pub(super) fn tag_pair(name: &str, value: &str) -> Html {
+    pair(&Field::Tag(name.to_owned()).to_string(), value)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -175,6 +175,32 @@ fn an_id_that_matches_nothing_and_could_be_a_matcher_gets_advice() {
 }
 
 #[test]
+fn a_tag_named_topic_is_listed_in_quotes_and_gets_advice_without_them() {
+    let fake = FakeMember::start(|request| {
+        let alert = r#"{"id": "door", "topic": "alerts", "task": "t", "level": "CRITICAL",
+            "state": "firing", "since": "", "message": "open", "tags": {"topic": "door"}}"#;
+        let is_by_tag = request.line.contains("%22topic%22%3Ddoor");
+        let list = format!(
+            r#"{{"alerts": [{}], "incomplete": false}}"#,
+            if is_by_tag { alert } else { "" }
+        );
+        let is_list = request.line.starts_with("GET");
+        (200, "", if is_list { list } else { r#"{"id": "1", "alerts": 0, "ended": []}"#.into() })
+    });
+    let listed = run_with(&fake, "list alerts -tag topic=door", &[]);
+    assert!(listed.out.contains(r#""topic"=door"#), "{}{}", listed.out, listed.err);
+    for (words, is_advised) in [
+        ("list alerts topic=door", true),
+        ("delete alerts topic=door", true),
+        ("silence add topic=door", true),
+        ("list alerts topic=window", false),
+    ] {
+        let said = run_with(&fake, words, &[]).err;
+        assert_eq!(said.contains("use -tag 'topic="), is_advised, "{words}: {said}");
+    }
+}
+
+#[test]
 fn a_member_that_dies_during_apply_causes_the_advice_to_apply_again() {
     let fake = FakeMember::start(|_| (0, "", String::new()));
     let outcome = run_with(&fake, "apply -allow-empty @.", &[]);

@@ -115,7 +115,7 @@ impl Evaluator {
         let mut time = out.plausible(point.time);
         state.last.update(point, out.now());
         if level != Level::Ok && current.max(state.tracker.published()) == Level::Ok {
-            state.gained = self.gained_tags(point);
+            self.gain_tags(state, point, out);
         }
         if !self.admits(current, level, subject, out) || ignores_silence(state, level, point, out) {
             return None;
