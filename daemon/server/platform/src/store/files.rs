@@ -5,6 +5,8 @@ use std::io::{self, Write as _};
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::Path;
 
+use client::text_file;
+
 use super::file_permissions::FILE_MODE;
 
 /// Writes a file that only the owner can read. After a crash, the old content remains.
@@ -34,15 +36,13 @@ pub fn write_whole(path: &Path, bytes: &[u8]) -> io::Result<()> {
     }
 }
 
-/// The content of a file, `None` if it does not exist. Invalid UTF-8 becomes U+FFFD, so that the
+/// The content of a file, `None` if it does not exist. Invalid bytes become U+FFFD, so that the
 /// caller can say what is wrong with the content.
-pub(super) fn read_if_there(path: &Path, limit: u64) -> io::Result<Option<String>> {
-    use io::Read as _;
-    let file = match File::open(path) {
-        Err(e) if e.kind() == io::ErrorKind::NotFound => return Ok(None),
-        other => other?,
-    };
-    let mut bytes = Vec::new();
-    file.take(limit).read_to_end(&mut bytes)?;
-    Ok(Some(String::from_utf8_lossy(&bytes).into_owned()))
+pub(super) fn read_if_there(path: &Path) -> io::Result<Option<String>> {
+    match text_file::read_lossy(path, text_file::MAX_BYTES) {
+        Ok(text) => Ok(Some(text)),
+        Err(text_file::Error::Io(e)) if e.kind() == io::ErrorKind::NotFound => Ok(None),
+        Err(text_file::Error::Io(e)) => Err(e),
+        Err(other) => Err(io::Error::other(other)),
+    }
 }

@@ -25,9 +25,6 @@ const ADMIN_TOKEN: &str = "admin.token";
 
 const TOKEN_BYTES: usize = 32;
 
-/// Larger than any valid file.
-const READ_LIMIT: u64 = 1024;
-
 #[derive(Debug, thiserror::Error)]
 pub enum IdentityError {
     #[error(transparent)]
@@ -168,7 +165,7 @@ impl IdentityFiles {
 
     fn read_text(&self, name: &str) -> Result<Option<String>> {
         let path = self.dir.join(name);
-        Ok(read_if_there(&path, READ_LIMIT).map_err(FileError::wrap("read", &path))?)
+        Ok(read_if_there(&path).map_err(FileError::wrap("read", &path))?)
     }
 
     fn write_text(&self, name: &str, text: &str) -> Result<()> {

@@ -356,6 +356,18 @@ fn nothing_is_written_to_a_file_that_the_next_start_would_not_find() {
 }
 
 #[test]
+fn a_byte_order_mark_is_not_part_of_the_admin_token() {
+    let (_keep, dir) = data_dir();
+    let store = open(&dir).expect("created");
+    let text = "\u{feff}secret\r\n";
+    for content in [text.into(), text.encode_utf16().flat_map(u16::to_le_bytes).collect::<Vec<_>>()]
+    {
+        std::fs::write(dir.join("admin.token"), content).expect("written");
+        assert_eq!(store.identity().admin_token().expect("read").expose(), "secret");
+    }
+}
+
+#[test]
 fn a_damaged_identity_file_is_named_along_with_a_remedy_that_works() {
     type Read = fn(&IdentityFiles) -> Result<(), IdentityError>;
     let readers: [(&str, Read); 4] = [
