@@ -158,8 +158,9 @@ async fn run_all(call: &Call) -> Result<TestRun, Failure> {
     let began = SystemTime::now();
     let mut suites = Suites::default();
     let files = suites::find(paths)?;
-    let folders = paths.iter().map(PathBuf::from).filter(|path| path.is_dir());
-    let mut outcomes = suites.check_definitions(folders.collect());
+    let folders: Vec<_> = paths.iter().map(PathBuf::from).filter(|path| path.is_dir()).collect();
+    let mut outcomes = suites::misnamed(&folders, &files);
+    outcomes.extend(suites.check_definitions(folders));
     for file in &files {
         suites.fetch_task(call, file).await?;
         outcomes.extend(suites.run(file));

@@ -165,7 +165,7 @@ fn notify() -> Json {
         ),
         Key::nullable(
             "fallback",
-            json!({"type": "boolean"}),
+            boolean(),
             "Send only alerts that no other handler on the topic sends to a person.",
         ),
         Key::nullable(
@@ -198,7 +198,7 @@ fn options_by_kind(kind: &HandlerKind) -> Json {
     let names: Vec<&str> = options.iter().map(|option| option.name).collect();
     let keys = options
         .iter()
-        .map(|option| Key::nullable(option.name, value(option.form), &describe(kind, option)));
+        .map(|option| Key::nullable(option.name, value(option), &describe(kind, option)));
     let mut schema = object(&names, keys.collect());
     schema["type"] = json!(["object", "null"]);
 
@@ -214,12 +214,22 @@ fn options_by_kind(kind: &HandlerKind) -> Json {
     })
 }
 
-fn value(form: Form) -> Json {
-    match form {
+/// Editors read YAML 1.2, in which the other booleans of YAML 1.1 are strings.
+fn boolean() -> Json {
+    let words = "^(y|Y|yes|Yes|YES|on|On|ON|n|N|no|No|NO|off|Off|OFF)$";
+    json!({"type": ["boolean", "string"], "pattern": words})
+}
+
+/// Includes the forms that `client::handler_values` converts.
+fn value(option: &Parameter) -> Json {
+    match option.form {
+        Form::Text | Form::Template if option.is_destination => {
+            json!({"type": ["string", "integer"]})
+        }
         Form::Text | Form::Template => string(),
         Form::Texts | Form::Templates => list(string()),
-        Form::Int => json!({"type": "integer"}),
-        Form::Bool => json!({"type": "boolean"}),
+        Form::Int => json!({"type": ["integer", "string"], "pattern": "^0[0-7]+$"}),
+        Form::Bool => boolean(),
         Form::Choice(words) => json!({
             "type": ["string", "integer"],
             "pattern": format!("^({})$|{SECRET}", words.join("|")),

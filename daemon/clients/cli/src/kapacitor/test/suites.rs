@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 use alert::HandlerSpec;
 use client::folder::{HANDLERS, is_test, takes, walk};
 use client::yaml::{self, Limit};
+use client::{document, text_file};
 
 use super::results::Outcome;
 use super::run_one::check;
@@ -41,6 +42,31 @@ struct Opened {
 /// Returns the files among `paths`, and the test files inside the folders.
 pub(super) fn find(paths: &[String]) -> Result<Vec<PathBuf>, String> {
     find_files::find(paths, is_test, "*.test.yaml files")
+}
+
+/// Returns a failure for each file in the folders that has tests, but not the name of a test file.
+pub(super) fn misnamed(folders: &[PathBuf], found: &[PathBuf]) -> Vec<Outcome> {
+    let is_candidate = |path: &Path| {
+        document::has_extension(path, &["yaml", "yml", "json", "txt", "test"]) && !is_test(path)
+    };
+    let files = folders.iter().flat_map(|folder| walk(folder, folder, &is_candidate)).flatten();
+    let failure = |path: PathBuf| Outcome {
+        file: find_files::shown(&path),
+        line: None,
+        name: String::new(),
+        took: Duration::ZERO,
+        result: Err("this file looks like a test file, but isn't run: rename it to end in \
+                     .test.yaml, or in .disabled"
+            .to_owned()),
+    };
+    files.filter(|path| !found.contains(path) && has_tests(path)).map(failure).collect()
+}
+
+/// True if a file has the keys that every test file needs, even if its tests are invalid.
+fn has_tests(path: &Path) -> bool {
+    let text = text_file::read_lossy(path, text_file::MAX_BYTES).unwrap_or_default();
+    let keys: Vars = yaml::parse(&text, Limit::File).unwrap_or_default();
+    keys.contains_key("tests") && (keys.contains_key("script") || keys.contains_key("task"))
 }
 
 /// The file itself, or the handlers in a folder.

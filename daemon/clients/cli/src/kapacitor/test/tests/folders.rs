@@ -26,6 +26,10 @@ const FILES: [(&str, &str); 5] = [
 fn a_folder_passes_only_if_all_its_files_are_valid() {
     for (name, text, code, expected) in [
         ("README.md", "", 0, "1 passed"),
+        ("tests/b_test.yaml", "{script: b.tick, tests: []}", 1, "rename it to end in .test.yaml"),
+        ("b.test.yaml.txt", "{task: b, tests: []}", 1, "rename it to end in .test.yaml"),
+        ("tests/b.test.yaml.disabled", "{task: b, tests: []}", 0, "1 passed"),
+        ("tests/promtool.yaml", "{rule_files: [a], tests: []}", 0, "1 passed"),
         (
             "handlers/b.yaml",
             "{id: b, topic: u, kind: smtp, options: {to: ['${TO}']}}",
