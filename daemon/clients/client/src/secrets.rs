@@ -21,7 +21,9 @@ pub fn read(name: &str, environment: impl Fn(&str) -> Option<String>) -> Result<
     let lookup = |variable: &str| environment(variable).filter(|value| !value.is_empty());
     let value = match (lookup(&variable), lookup(&format!("{variable}_FILE"))) {
         (Some(value), _) => value,
+        // On Windows, `echo key > file` writes a space after the key.
         (None, Some(file)) => text_file::read(file, text_file::MAX_BYTES)
+            .map(|text| text.trim_end().to_owned())
             .map_err(|error| format!("failed to read the file in {variable}_FILE: {error}"))?,
         (None, None) => String::new(),
     };
@@ -119,7 +121,7 @@ mod tests {
     #[test]
     fn a_reference_reads_only_variables_with_the_prefix() {
         let file = tempfile::NamedTempFile::new().expect("a file");
-        std::fs::write(&file, "\u{feff}sesame2\r\n").expect("written");
+        std::fs::write(&file, "\u{feff}sesame2 \r\n \r\n").expect("written");
         let environment = |variable: &str| match variable {
             "KAPACITOR_SECRET_A" | "HOME" => Some("\u{feff}sesame".to_owned()),
             "KAPACITOR_SECRET_B_FILE" => Some(file.path().display().to_string()),

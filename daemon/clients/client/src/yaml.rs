@@ -126,7 +126,25 @@ pub(crate) fn expanded_size(text: &str, limit: Limit) -> Result<usize, SyntaxErr
         return Err(SyntaxError::whole("%TAG directives are not supported"));
     }
 
-    expansion::measure(text, limit.bytes()).map_err(|error| explain_tab(text, error.into()))
+    let explain = |error| explain_no_break_space(text, explain_tab(text, error));
+    expansion::measure(text, limit.bytes()).map_err(|error| explain(error.into()))
+}
+
+/// Rewords a syntax error in a text that has a no-break space where YAML needs a space. Text that
+/// is copied from a web page has them, and the parser only fails on a later line.
+fn explain_no_break_space(text: &str, error: SyntaxError) -> SyntaxError {
+    let is_misplaced = |&(offset, _): &(usize, &str)| {
+        let before = text[..offset].rsplit('\n').next().unwrap_or_default();
+        before.ends_with(':') || matches!(before.trim(), "" | "-")
+    };
+    let found = text.match_indices('\u{a0}').find(is_misplaced);
+    let Some((offset, _)) = found.filter(|_| error.is_from_parser) else { return error };
+    let line = text[..offset].split('\n').count();
+    let column = text[..offset].chars().rev().take_while(|c| *c != '\n').count() + 1;
+    let message =
+        format!("found a no-break space at line {line} column {column}: use an ordinary space");
+    let position = Some(Position { line, column, offset });
+    SyntaxError { message, position, is_from_parser: false }
 }
 
 /// Rewords an error that a tab has caused. The parser only calls it a character that can't start

@@ -67,10 +67,12 @@ fn empty_documents_and_line_endings_make_no_difference() {
 }
 
 #[test]
-fn an_error_names_a_tab_or_a_second_document() {
-    for (text, expected) in
-        [("a:\n\tb: 1\n", "found a tab at line 2"), ("a: 1\n---\na: 2\n", "several YAML documents")]
-    {
+fn an_error_names_an_invisible_character_or_a_second_document() {
+    for (text, expected) in [
+        ("a:\n\tb: 1\n", "found a tab at line 2"),
+        ("a:\u{a0}1\nb: 2\n", "found a no-break space at line 1 column 3"),
+        ("a: 1\n---\na: 2\n", "several YAML documents"),
+    ] {
         let error = parse::<Value>(text, Limit::Definition).expect_err(text);
         assert!(error.message.contains(expected), "{text}: {error}");
     }
