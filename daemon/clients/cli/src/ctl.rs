@@ -3,6 +3,7 @@
 
 mod cluster_status;
 pub(crate) mod doctor;
+mod health;
 mod keys_generate;
 mod member;
 mod user;
@@ -37,6 +38,7 @@ pub static KAPACITORCTL: Tool = Tool {
         write_token::SHOW,
         write_token::ROTATE,
         doctor::COMMAND,
+        health::COMMAND,
         keys_generate::COMMAND,
         completion::COMMAND,
         version::COMMAND,

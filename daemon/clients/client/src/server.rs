@@ -49,6 +49,14 @@ impl Client {
         version.map(str::to_owned).ok_or_else(missing)
     }
 
+    /// Succeeds if the member is ready. Needs no credentials.
+    ///
+    /// # Errors
+    /// Status 503 if it isn't, besides the [errors of any request](Self#errors).
+    pub async fn check_ready(&self) -> Result<(), Error> {
+        self.call(Method::GET, &["ready"], &[], None).await.map(drop)
+    }
+
     /// `level` is DEBUG, INFO or ERROR, in upper or lower case.
     ///
     /// # Errors
