@@ -1,5 +1,5 @@
-# Enables authentication for the members' HTTP API. InfluxDB doesn't need a user, because its
-# subscriptions include a token.
+# Defines the users of the members' HTTP API, and requires authentication even for /metrics.
+# InfluxDB and Telegraf don't need a user, because they have tokens.
 apiVersion: v1
 kind: Secret
 metadata:
@@ -8,7 +8,6 @@ stringData:
   users.yaml: |
     - {name: admin, password: change this, type: admin}
     - {name: chronograf, password: and this, permissions: [api]}
-    - {name: telegraf, password: and that, permissions: [write_points]}
 ---
 apiVersion: kapacitor.dev/v1alpha1
 kind: KapacitorCluster

@@ -16,8 +16,7 @@ spec:
       namespaces: [billing]
       urls: ["http://influxdb:8086"]
       credentialsSecretRef: {name: influxdb-billing}
-  # Without authentication, any pod could read any team's tasks and silence its alerts through
-  # the HTTP API.
+  # The permissions of these users apply to every team's tasks and alerts.
   http: {authEnabled: true, usersSecretRef: {name: people}}
   namespaceSelector:
     matchLabels: {alerts: shared}

@@ -52,10 +52,10 @@ telegraf:
   # database.
   database: kubernetes
   # Secret with the keys username and password, for a user with the write_points permission.
-  # Required if http.authEnabled is set.
+  # If empty, Telegraf uses the cluster's write token.
   loginSecret: ""
   # Secret with Telegraf's own InfluxDB credentials, which only need to write to its database. It has
-  # the same keys as influxdb.existingSecret. If empty, Telegraf gets the members' credentials.
+  # the same keys as influxdb.existingSecret. Required if that is set.
   influxdbSecret: ""
   # Extra telegraf.conf content, such as an [[inputs.http_response]] section for the http-down rule.
   extraConfig: ""
@@ -121,13 +121,12 @@ cluster: {}
 # {issuerRef: {name}}.
 tls: {}
 
-# HTTP API settings: authEnabled, usersSecretRef and adminKeySecretRef. Set the first two to require
-# authentication.
+# HTTP API settings: authEnabled, usersSecretRef, writeTokenSecretRef and adminKeySecretRef. Set the
+# first two to manage users in a Secret, and to require authentication for /metrics and port-forwards.
 http: {}
 
 # Secret with the keys username and password, such as a kubernetes.io/basic-auth Secret. Prometheus
-# and `helm test` use these credentials when http.authEnabled is set. The user needs the read
-# permission.
+# uses these credentials when http.authEnabled is set. The user needs the read permission.
 loginSecret: ""
 
 # Additional kapacitor.conf options, in TOML. Don't put secrets here, because they would be stored

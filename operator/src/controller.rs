@@ -32,6 +32,7 @@ mod tests;
 mod update;
 mod update_events;
 mod volumes;
+mod write_token;
 
 use std::sync::Arc;
 use std::time::Instant;

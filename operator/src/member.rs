@@ -49,7 +49,7 @@ pub struct MemberApi {
 }
 
 impl MemberApi {
-    /// The API of the member in `pod`. Without `key`, only requests that need no login succeed.
+    /// The API of the member in `pod`. Without `key`, only health checks succeed.
     ///
     /// # Errors
     /// Those of [`secret::read_key`], if the pod's certificate authority is in a Secret.

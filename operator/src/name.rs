@@ -39,7 +39,7 @@ pub const ALLOW_TASK_LOSS: &str = "kapacitor.dev/allow-task-loss";
 /// Label that holds the name of the resource.
 pub const INSTANCE: &str = "app.kubernetes.io/instance";
 /// Label with the name of the application.
-const APP: &str = "app.kubernetes.io/name";
+pub const APP: &str = "app.kubernetes.io/name";
 /// Label with the manager.
 const MANAGED_BY: &str = "app.kubernetes.io/managed-by";
 /// Label selector for all objects that the operator creates.
@@ -95,6 +95,11 @@ impl Names {
     /// The Secret with the keys that encrypt traffic between members.
     pub fn cluster_keys(&self) -> String {
         format!("{}-cluster-keys", self.cluster)
+    }
+
+    /// The Secret with the token that permits writing points.
+    pub fn write_token(&self) -> String {
+        format!("{}-write-token", self.cluster)
     }
 
     /// The Secret that cert-manager writes.

@@ -334,7 +334,7 @@ spec:
                     type: object
                   authEnabled:
                     default: false
-                    description: Requires clients to authenticate as a user from `usersSecretRef`. InfluxDB authenticates with a token in its subscription.
+                    description: Enables the users in `usersSecretRef`, and requires authentication for `/metrics` and `kubectl port-forward` too. InfluxDB authenticates with a token in its subscription.
                     type: boolean
                   usersSecretRef:
                     description: Secret that defines the users for all members. Changes don't require a restart.
@@ -349,6 +349,21 @@ spec:
                         x-kubernetes-validations:
                         - message: must contain only letters, digits, '-', '_' and '.'
                           rule: self.matches('^[-._a-zA-Z0-9]+$')
+                      name:
+                        description: Name of the Secret.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                        x-kubernetes-validations:
+                        - message: must contain only a-z, 0-9, '-' and '.', and start and end with a letter or digit
+                          rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
+                    required:
+                    - name
+                    type: object
+                  writeTokenSecretRef:
+                    description: Secret with the token that writers send, in `token`, and the tokens that members accept, one per line in `accepted-tokens`. By default, the operator generates the Secret `NAME-write-token`. Changes don't require a restart.
+                    nullable: true
+                    properties:
                       name:
                         description: Name of the Secret.
                         maxLength: 253

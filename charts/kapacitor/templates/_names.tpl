@@ -34,6 +34,12 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version }}
 {{- if dig "http" "authEnabled" false (include "kapacitor.spec" . | fromYaml) }}true{{ end }}
 {{- end }}
 
+{{- /* The name of the Secret that holds the write token. */}}
+{{- define "kapacitor.writeTokenSecret" -}}
+{{- $generated := printf "%s-write-token" (include "kapacitor.name" .) }}
+{{- dig "http" "writeTokenSecretRef" "name" $generated (include "kapacitor.spec" . | fromYaml) }}
+{{- end }}
+
 {{- /* The first member's hostname. The members' certificate might not cover the Service name. */}}
 {{- define "kapacitor.firstMember" -}}
 {{- $name := include "kapacitor.name" . }}

@@ -10,11 +10,6 @@ app.kubernetes.io/instance: {{ include "kapacitor.name" . }}
 app.kubernetes.io/component: {{ .role }}
 {{- end }}
 
-{{- /* The Secret with Telegraf's credentials for InfluxDB, if it needs one. */}}
-{{- define "kapacitor.telegraf.influxdbSecret" -}}
-{{- if .Values.influxdb.urls }}{{ .Values.telegraf.influxdbSecret | default .Values.influxdb.existingSecret }}{{ end }}
-{{- end }}
-
 {{- define "kapacitor.telegraf.config" -}}
 {{ tpl (.Files.Get "files/telegraf-agent.conf") . }}
 {{ .Files.Get (printf "files/telegraf-%s.conf" .role) }}
@@ -91,7 +86,7 @@ data:
 {{- define "kapacitor.telegraf.pod" -}}
 {{- $name := include "kapacitor.telegraf.name" . -}}
 {{- $certificates := include "kapacitor.telegraf.certificates" . | fromYaml -}}
-{{- $influxdbSecret := include "kapacitor.telegraf.influxdbSecret" . -}}
+{{- $influxdbSecret := and .Values.influxdb.urls .Values.telegraf.influxdbSecret -}}
 metadata:
   labels:
     {{- include "kapacitor.telegraf.selector" . | nindent 4 }}
@@ -125,9 +120,7 @@ spec:
     - name: telegraf
       image: {{ .Values.telegraf.image | quote }}
       command: [/usr/bin/telegraf, --strict-env-handling, --config, /etc/telegraf/telegraf.conf]
-      {{- if or (eq .role "nodes") .Values.telegraf.loginSecret $influxdbSecret }}
       env:
-      {{- end }}
         {{- if eq .role "nodes" }}
         - {name: NODE_NAME, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
         - {name: NODE_IP, valueFrom: {fieldRef: {fieldPath: status.hostIP}}}
@@ -135,6 +128,11 @@ spec:
         {{- with .Values.telegraf.loginSecret }}
         - {name: KAPACITOR_USERNAME, valueFrom: {secretKeyRef: {name: {{ quote . }}, key: username}}}
         - {name: KAPACITOR_PASSWORD, valueFrom: {secretKeyRef: {name: {{ quote . }}, key: password}}}
+        {{- else }}
+        {{- /* Not optional: a pod that started before the operator created the Secret would never
+               get the token. The operator recognizes an up-to-date pod by this variable. */}}
+        - name: KAPACITOR_WRITE_TOKEN
+          valueFrom: {secretKeyRef: {name: {{ include "kapacitor.writeTokenSecret" . | quote }}, key: token}}
         {{- end }}
         {{- if $influxdbSecret }}
         {{- range list "user" "password" "token" }}

@@ -11,6 +11,10 @@ metadata:
   labels:
     {{- include "kapacitor.labels" . | nindent 4 }}
 spec:
+  # A node keeps its old pod until the new one has started, so it isn't reported as down if the new
+  # one has to wait for an image or a Secret.
+  updateStrategy:
+    rollingUpdate: {maxSurge: 10%, maxUnavailable: 0}
   selector:
     matchLabels:
       {{- include "kapacitor.telegraf.selector" $telegraf | nindent 6 }}

@@ -1,6 +1,6 @@
 {{- if .Values.telegraf.enabled }}
-{{- if and (include "kapacitor.asksLogin" .) (not .Values.telegraf.loginSecret) }}
-{{- fail "http.authEnabled is set, so Telegraf needs credentials: set telegraf.loginSecret to a Secret for a user with the write_points permission" }}
+{{- if and .Values.influxdb.urls .Values.influxdb.existingSecret (not .Values.telegraf.influxdbSecret) }}
+{{- fail "influxdb.existingSecret is set, so Telegraf needs InfluxDB credentials too: set telegraf.influxdbSecret to a Secret for a user that can only write to telegraf.database" }}
 {{- end }}
 {{- $rules := list }}
 {{- range $group, $resources := dict "" (list "nodes" "persistentvolumeclaims" "pods") "apps" (list "daemonsets" "deployments" "statefulsets") "batch" (list "jobs") }}

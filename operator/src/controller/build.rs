@@ -16,6 +16,7 @@ mod services;
 mod stateful_set;
 #[cfg(test)]
 mod tests;
+mod write_token;
 
 use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::core::v1::{ConfigMap, Service, ServiceAccount};
@@ -33,9 +34,10 @@ pub use admin_key::admin_key;
 pub(super) use cluster_keys::KEYS;
 pub use cluster_keys::cluster_keys;
 pub(super) use config::keep_versions;
-pub(super) use environment::CREDENTIALS;
+pub(super) use environment::{CREDENTIALS, WRITE_TOKENS_FILE};
 pub(crate) use mounts::{authority, secret_keys};
 pub(super) use pod::{CONFIG_VERSION, CONTAINER, problem as pod_problem, unsafe_field};
+pub use write_token::write_token;
 
 /// The objects of a cluster. `None` means that the object must not exist.
 #[derive(Clone, Debug, PartialEq)]

@@ -8,11 +8,11 @@ use kube::Resource as _;
 use toml::{Table, Value};
 
 use super::build;
-use crate::crd::{Image, KapacitorCluster, KapacitorClusterSpec, SecretKeyRef};
+use crate::crd::{Image, KapacitorCluster, KapacitorClusterSpec, SecretKeyRef, SecretRef};
 use crate::name::Names;
 
 /// Options that the operator sets, `section.key` or a whole section.
-const OWNED: [&str; 28] = [
+const OWNED: [&str; 29] = [
     "hostname",
     "data_dir",
     "influxdb",
@@ -24,6 +24,7 @@ const OWNED: [&str; 28] = [
     "http.auth-enabled",
     "auth.enabled",
     "auth.users-file",
+    "auth.write-tokens-file",
     "cluster.bind-address",
     "cluster.advertise-address",
     "cluster.admin-keys",
@@ -131,6 +132,7 @@ impl Desired {
             name: names.cluster_keys(),
             key: build::KEYS.to_owned(),
         });
+        spec.http.write_token_secret_ref.get_or_insert(SecretRef { name: names.write_token() });
         let desired = Self {
             names,
             owner: resource.controller_owner_ref(&()).unwrap_or_default(),

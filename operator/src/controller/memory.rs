@@ -22,6 +22,8 @@ pub(super) struct Memory {
     /// The data of the generated Secret with the keys of the cluster, to put it back if it is
     /// deleted.
     pub(super) cluster_keys: Mutex<Option<BTreeMap<String, ByteString>>>,
+    /// Likewise for the generated Secret with the write token.
+    pub(super) write_token: Mutex<Option<BTreeMap<String, ByteString>>>,
     /// The revision of the rolling update whose start was announced, and whose end was not.
     pub(super) rolling_to: Mutex<Option<String>>,
 }

@@ -40,6 +40,9 @@ impl Reconciler<'_> {
         if spec.cluster.keys_secret_ref.is_none() {
             self.provide_cluster_keys(desired, snapshot).await?;
         }
+        if spec.http.write_token_secret_ref.is_none() {
+            self.provide_write_token(desired).await?;
+        }
         let admin_key = member::admin_key(self.context, &self.cluster).await?.public();
         let operator_namespace = self.context.client.default_namespace();
         let mut children =
@@ -52,6 +55,7 @@ impl Reconciler<'_> {
         self.apply_optional(children.certificate.clone(), "cert-manager", "certificates").await?;
         let hold = if snapshot.replicas > 0 {
             self.check_dependencies(desired).await?;
+            self.check_telegraf_can_write(desired, snapshot).await?;
             self.mark_start_inputs(&mut children.set).await?;
             self.hold_rollout(&mut children.set, snapshot, reached).await?
         } else {
@@ -181,7 +185,7 @@ impl Reconciler<'_> {
         self.create(&secret).await
     }
 
-    async fn create(&self, secret: &Secret) -> Result<(), Blocker> {
+    pub(super) async fn create(&self, secret: &Secret) -> Result<(), Blocker> {
         let api = self.context.api(&self.names.namespace);
         let created = api.create(&PostParams::default(), secret).await;
         created.map(drop).map_err(failed_to(format!("create Secret {}", secret.name_any())))
@@ -314,7 +318,7 @@ impl Reconciler<'_> {
         }
     }
 
-    fn check_owner<K: Object>(&self, live: &K) -> Result<(), Blocker> {
+    pub(super) fn check_owner<K: Object>(&self, live: &K) -> Result<(), Blocker> {
         let object = || format!("{} {}", K::kind(&()), live.name_any());
         match Owner::from_object(live, &self.names, &self.cluster.uid().unwrap_or_default()) {
             Owner::Ours => Ok(()),
@@ -341,7 +345,7 @@ fn content<K: Object>(live: &K) -> Value {
     content
 }
 
-fn random() -> Result<[u8; 32], Blocker> {
+pub(super) fn random() -> Result<[u8; 32], Blocker> {
     let mut random = [0; 32];
     getrandom::fill(&mut random)
         .map_err(|error| Failure::Request.because(format!("failed to generate a key: {error}")))?;

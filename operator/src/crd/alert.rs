@@ -79,13 +79,18 @@ pub struct Alert {
         .message("http.authEnabled and http.usersSecretRef must be set together")
 )]
 pub struct Http {
-    /// Requires clients to authenticate as a user from `usersSecretRef`. InfluxDB authenticates
-    /// with a token in its subscription.
+    /// Enables the users in `usersSecretRef`, and requires authentication for `/metrics` and
+    /// `kubectl port-forward` too. InfluxDB authenticates with a token in its subscription.
     #[serde(default)]
     pub auth_enabled: bool,
     /// Secret that defines the users for all members. Changes don't require a restart.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub users_secret_ref: Option<UsersSecretRef>,
+    /// Secret with the token that writers send, in `token`, and the tokens that members accept, one
+    /// per line in `accepted-tokens`. By default, the operator generates the Secret
+    /// `NAME-write-token`. Changes don't require a restart.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub write_token_secret_ref: Option<SecretRef>,
     /// Secret with the Ed25519 key that signs membership changes, PEM-encoded in `private-key.pem`.
     /// By default, the operator generates one.
     #[serde(default, skip_serializing_if = "Option::is_none")]

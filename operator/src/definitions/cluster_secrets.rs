@@ -39,8 +39,12 @@ pub(super) fn protect(clusters: &[Arc<KapacitorCluster>], entries: &mut [Entry])
 /// The Secrets that the operator creates for a cluster, and those that its spec names.
 fn secrets_of(cluster: &KapacitorCluster) -> BTreeSet<String> {
     let names = Names::from_resource(cluster);
-    let mut secrets =
-        BTreeSet::from([names.admin_key(), names.cluster_keys(), names.certificate()]);
+    let mut secrets = BTreeSet::from([
+        names.admin_key(),
+        names.cluster_keys(),
+        names.write_token(),
+        names.certificate(),
+    ]);
     collect("spec", &json!(cluster.spec), &mut secrets);
     secrets
 }

@@ -322,7 +322,7 @@ fn handlers_cannot_read_the_secrets_of_a_cluster_in_their_namespace() {
         entries[0].obstacle.as_ref().map(|obstacle| obstacle.reason)
     };
     let protected = "main-admin-key main-cluster-keys main-tls keys people signer api ca login client \
-                     variable variables registry volume";
+                     variable variables registry volume main-write-token";
     for secret in protected.split(' ') {
         assert_eq!(obstacle("ops", secret), Some(DefinitionReason::Forbidden), "{secret}");
         assert_eq!(obstacle("a", secret), None, "{secret}");

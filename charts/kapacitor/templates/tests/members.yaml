@@ -1,7 +1,6 @@
 {{- $authority := include "kapacitor.authority" . }}
-{{- $login := ternary "$(USERNAME):$(PASSWORD)@" "" (ne .Values.loginSecret "") }}
-# `helm test` checks that the Service responds and that the members list each other. It doesn't
-# check readiness: use `kubectl get kc` for that.
+# `helm test` checks that another pod can reach a member, and that this member is ready. To check
+# the whole cluster, use `kubectl get kc`.
 apiVersion: v1
 kind: Pod
 metadata:
@@ -40,21 +39,14 @@ spec:
       image: {{ include "kapacitor.testImage" . | quote }}
       imagePullPolicy: {{ .Values.image.pullPolicy }}
       command: [/usr/bin/kapacitorctl]
-      {{- with .Values.loginSecret }}
-      env:
-        - name: USERNAME
-          valueFrom: {secretKeyRef: {name: {{ . }}, key: username}}
-        - name: PASSWORD
-          valueFrom: {secretKeyRef: {name: {{ . }}, key: password}}
-      {{- end }}
       {{- if $authority }}
-      args: [-url, "https://{{ $login }}{{ include "kapacitor.firstMember" . }}:9092", -caCert, /tls/ca.crt, member, list]
+      args: [-url, "https://{{ include "kapacitor.firstMember" . }}:9092", -caCert, /tls/ca.crt, health]
       volumeMounts:
         - name: authority
           mountPath: /tls
           readOnly: true
       {{- else }}
-      args: [-url, "http://{{ $login }}{{ include "kapacitor.name" . }}:9092", member, list]
+      args: [-url, "http://{{ include "kapacitor.name" . }}:9092", health]
       {{- end }}
       resources:
         requests:

@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 
 use super::super::desired::Desired;
 use super::config::FILE;
-use super::mounts::{CONFIG_DIR, tls_file};
+use super::mounts::{CONFIG_DIR, tls_file, write_tokens_file};
 use crate::crd::Influxdb;
 use crate::name::HTTP_PORT;
 
@@ -15,6 +15,8 @@ const ZONE_LABEL: &str = "metadata.labels['topology.kubernetes.io/zone']";
 /// The options of an InfluxDB that come from its Secret, each with its key there.
 pub(in super::super) const CREDENTIALS: [(&str, &str); 3] =
     [("USERNAME", "influxdb-user"), ("PASSWORD", "influxdb-password"), ("TOKEN", "influxdb-token")];
+/// Sets `[auth] write-tokens-file`. Older images ignore an unknown variable, but not an unknown option.
+pub(in super::super) const WRITE_TOKENS_FILE: &str = "KAPACITOR_AUTH_WRITE_TOKENS_FILE";
 
 /// The variables of the member's container. Later ones can refer to earlier ones.
 pub(super) fn environment(desired: &Desired) -> Vec<Value> {
@@ -25,6 +27,7 @@ pub(super) fn environment(desired: &Desired) -> Vec<Value> {
         json!({"name": "KAPACITOR_CONFIG_PATH", "value": format!("{CONFIG_DIR}/{FILE}")}),
         json!({"name": "KAPACITOR_CLUSTER_ZONE", "valueFrom": {"fieldRef": {"fieldPath": ZONE_LABEL}}}),
         json!({"name": "KAPACITOR_CLUSTER_NODE", "valueFrom": {"fieldRef": {"fieldPath": "spec.nodeName"}}}),
+        json!({"name": WRITE_TOKENS_FILE, "value": write_tokens_file()}),
     ];
     if desired.spec.tls.api.is_some() {
         // For `kapacitorctl` and `kapacitor` in the pod.

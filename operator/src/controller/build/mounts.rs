@@ -8,6 +8,7 @@ use serde_json::{Value, json};
 
 use super::super::desired::Desired;
 use super::config::{ADMIN_KEYS, FILE, key_of};
+use super::write_token::ACCEPTED_TOKENS;
 use crate::crd::LoadKind;
 
 /// The data directory.
@@ -36,6 +37,11 @@ const SECRET_MODE: i32 = 0o440;
 /// The keys that encrypt traffic between members.
 pub(super) fn keys_file() -> String {
     format!("{SECRETS_DIR}/keys")
+}
+
+/// The tokens that permit writing points.
+pub(super) fn write_tokens_file() -> String {
+    format!("{SECRETS_DIR}/write-tokens")
 }
 
 /// The users of the HTTP API.
@@ -135,6 +141,9 @@ fn secrets(desired: &Desired) -> Vec<(&str, &str, String)> {
     let mut all = Vec::new();
     if let Some(keys) = &desired.spec.cluster.keys_secret_ref {
         all.push((keys.name.as_str(), keys.key.as_str(), keys_file()));
+    }
+    if let Some(token) = &desired.spec.http.write_token_secret_ref {
+        all.push((token.name.as_str(), ACCEPTED_TOKENS, write_tokens_file()));
     }
     if let Some(users) = &desired.spec.http.users_secret_ref {
         all.push((users.name.as_str(), users.key.as_str(), users_file()));

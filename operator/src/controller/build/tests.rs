@@ -57,6 +57,14 @@ fn another_key_of_the_operator_reaches_the_members_without_a_restart() {
     assert_ne!(a.config, b.config);
 }
 
+#[test]
+fn members_accept_the_token_that_writers_get() {
+    let data = write_token(&desired(), [7; 32]).data.expect("a token");
+    let [token, accepted] = ["token", "accepted-tokens"].map(|key| str::from_utf8(&data[key].0));
+    assert_eq!(accepted.expect("text").lines().collect::<Vec<_>>(), [token.expect("text")]);
+    assert!(secret_keys(&desired()).any(|file| file == ("demo-write-token", "accepted-tokens")));
+}
+
 /// The operator asks each pod as that pod speaks, which is not as the resource says while it rolls.
 #[test]
 fn a_pod_says_by_its_volumes_whose_certificate_it_shows() {

@@ -1,4 +1,4 @@
-# The members' HTTP API asks for a login, Prometheus and the test of the release have one.
+# The members' HTTP API asks for a login, and Prometheus has one.
 http: {authEnabled: true, usersSecretRef: {name: people}}
 loginSecret: prometheus-login
 podMonitor: {enabled: true}

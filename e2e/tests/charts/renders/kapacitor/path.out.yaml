@@ -47,8 +47,8 @@ spec:
     size: 8Gi
 ---
 # Source: kapacitor/templates/tests/members.yaml
-# `helm test` checks that the Service responds and that the members list each other. It doesn't
-# check readiness: use `kubectl get kc` for that.
+# `helm test` checks that another pod can reach a member, and that this member is ready. To check
+# the whole cluster, use `kubectl get kc`.
 apiVersion: v1
 kind: Pod
 metadata:
@@ -78,7 +78,7 @@ spec:
       image: "localhost/kapacitord:0.1.0"
       imagePullPolicy: IfNotPresent
       command: [/usr/bin/kapacitorctl]
-      args: [-url, "http://demo:9092", member, list]
+      args: [-url, "http://demo:9092", health]
       resources:
         requests:
           cpu: 10m

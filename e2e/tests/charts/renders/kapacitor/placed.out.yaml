@@ -50,8 +50,8 @@ spec:
     size: 8Gi
 ---
 # Source: kapacitor/templates/tests/members.yaml
-# `helm test` checks that the Service responds and that the members list each other. It doesn't
-# check readiness: use `kubectl get kc` for that.
+# `helm test` checks that another pod can reach a member, and that this member is ready. To check
+# the whole cluster, use `kubectl get kc`.
 apiVersion: v1
 kind: Pod
 metadata:
@@ -82,7 +82,7 @@ spec:
       image: "registry.example.com/kapacitord:2"
       imagePullPolicy: IfNotPresent
       command: [/usr/bin/kapacitorctl]
-      args: [-url, "http://demo:9092", member, list]
+      args: [-url, "http://demo:9092", health]
       resources:
         requests:
           cpu: 10m

@@ -309,6 +309,10 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     helm.sh/chart: kapacitor-0.1.0
 spec:
+  # A node keeps its old pod until the new one has started, so it isn't reported as down if the new
+  # one has to wait for an image or a Secret.
+  updateStrategy:
+    rollingUpdate: {maxSurge: 10%, maxUnavailable: 0}
   selector:
     matchLabels:
       app.kubernetes.io/name: kapacitor-telegraf
@@ -345,11 +349,11 @@ spec:
             - {name: KAPACITOR_USERNAME, valueFrom: {secretKeyRef: {name: "telegraf", key: username}}}
             - {name: KAPACITOR_PASSWORD, valueFrom: {secretKeyRef: {name: "telegraf", key: password}}}
             - name: INFLUXDB_USER
-              valueFrom: {secretKeyRef: {name: "influxdb", key: influxdb-user, optional: true}}
+              valueFrom: {secretKeyRef: {name: "influxdb-writer", key: influxdb-user, optional: true}}
             - name: INFLUXDB_PASSWORD
-              valueFrom: {secretKeyRef: {name: "influxdb", key: influxdb-password, optional: true}}
+              valueFrom: {secretKeyRef: {name: "influxdb-writer", key: influxdb-password, optional: true}}
             - name: INFLUXDB_TOKEN
-              valueFrom: {secretKeyRef: {name: "influxdb", key: influxdb-token, optional: true}}
+              valueFrom: {secretKeyRef: {name: "influxdb-writer", key: influxdb-token, optional: true}}
           resources:
             limits:
               memory: 256Mi
@@ -425,11 +429,11 @@ spec:
             - {name: KAPACITOR_USERNAME, valueFrom: {secretKeyRef: {name: "telegraf", key: username}}}
             - {name: KAPACITOR_PASSWORD, valueFrom: {secretKeyRef: {name: "telegraf", key: password}}}
             - name: INFLUXDB_USER
-              valueFrom: {secretKeyRef: {name: "influxdb", key: influxdb-user, optional: true}}
+              valueFrom: {secretKeyRef: {name: "influxdb-writer", key: influxdb-user, optional: true}}
             - name: INFLUXDB_PASSWORD
-              valueFrom: {secretKeyRef: {name: "influxdb", key: influxdb-password, optional: true}}
+              valueFrom: {secretKeyRef: {name: "influxdb-writer", key: influxdb-password, optional: true}}
             - name: INFLUXDB_TOKEN
-              valueFrom: {secretKeyRef: {name: "influxdb", key: influxdb-token, optional: true}}
+              valueFrom: {secretKeyRef: {name: "influxdb-writer", key: influxdb-token, optional: true}}
           resources:
             limits:
               memory: 1Gi
@@ -561,8 +565,8 @@ spec:
     repeat: 4h
 ---
 # Source: kapacitor/templates/tests/members.yaml
-# `helm test` checks that the Service responds and that the members list each other. It doesn't
-# check readiness: use `kubectl get kc` for that.
+# `helm test` checks that another pod can reach a member, and that this member is ready. To check
+# the whole cluster, use `kubectl get kc`.
 apiVersion: v1
 kind: Pod
 metadata:
@@ -592,7 +596,7 @@ spec:
       image: "localhost/kapacitord:0.1.0"
       imagePullPolicy: IfNotPresent
       command: [/usr/bin/kapacitorctl]
-      args: [-url, "https://demo-0.demo-members.ns.svc.cluster.local:9092", -caCert, /tls/ca.crt, member, list]
+      args: [-url, "https://demo-0.demo-members.ns.svc.cluster.local:9092", -caCert, /tls/ca.crt, health]
       volumeMounts:
         - name: authority
           mountPath: /tls

@@ -1,3 +1,3 @@
-# set telegraf.loginSecret
+# set telegraf.influxdbSecret
 telegraf: {enabled: true}
-http: {authEnabled: true, usersSecretRef: {name: people}}
+influxdb: {urls: ["http://influxdb:8086"], existingSecret: influxdb-admin}

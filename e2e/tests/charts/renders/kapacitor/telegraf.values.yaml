@@ -1,5 +1,10 @@
 # Telegraf with all that it must know of the cluster and of InfluxDB.
-telegraf: {enabled: true, cluster: production, loginSecret: telegraf, nodes: {enabled: true}}
+telegraf:
+  enabled: true
+  cluster: production
+  loginSecret: telegraf
+  influxdbSecret: influxdb-writer
+  nodes: {enabled: true}
 handler: {enabled: true, kind: post, existingSecret: receiver}
 influxdb:
   urls: ["https://influxdb:8086"]

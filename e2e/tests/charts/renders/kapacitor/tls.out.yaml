@@ -29,8 +29,8 @@ spec:
       secretName: demo-api
 ---
 # Source: kapacitor/templates/tests/members.yaml
-# `helm test` checks that the Service responds and that the members list each other. It doesn't
-# check readiness: use `kubectl get kc` for that.
+# `helm test` checks that another pod can reach a member, and that this member is ready. To check
+# the whole cluster, use `kubectl get kc`.
 apiVersion: v1
 kind: Pod
 metadata:
@@ -60,7 +60,7 @@ spec:
       image: "localhost/kapacitord:0.1.0"
       imagePullPolicy: IfNotPresent
       command: [/usr/bin/kapacitorctl]
-      args: [-url, "https://demo-0.demo-members.ns.svc.k8s.example.com:9092", -caCert, /tls/ca.crt, member, list]
+      args: [-url, "https://demo-0.demo-members.ns.svc.k8s.example.com:9092", -caCert, /tls/ca.crt, health]
       volumeMounts:
         - name: authority
           mountPath: /tls

@@ -55,6 +55,8 @@ data:
       database = "kubernetes"
       retention_policy = "autogen"
       skip_database_creation = true
+      username = "telegraf"
+      password = "${KAPACITOR_WRITE_TOKEN}"
     
     # The history, for previews and for what members miss while they are down.
     [[outputs.influxdb]]
@@ -129,6 +131,8 @@ data:
       database = "kubernetes"
       retention_policy = "autogen"
       skip_database_creation = true
+      username = "telegraf"
+      password = "${KAPACITOR_WRITE_TOKEN}"
     
     # The history, for previews and for what members miss while they are down.
     [[outputs.influxdb]]
@@ -295,6 +299,10 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     helm.sh/chart: kapacitor-0.1.0
 spec:
+  # A node keeps its old pod until the new one has started, so it isn't reported as down if the new
+  # one has to wait for an image or a Secret.
+  updateStrategy:
+    rollingUpdate: {maxSurge: 10%, maxUnavailable: 0}
   selector:
     matchLabels:
       app.kubernetes.io/name: kapacitor-telegraf
@@ -307,7 +315,7 @@ spec:
         app.kubernetes.io/instance: demo
         app.kubernetes.io/component: nodes
       annotations:
-        kapacitor.dev/config: e6a9b267b6f5b955ef150b71e85480400353f28b80a7f16a4551e929c5be8bbc
+        kapacitor.dev/config: 55580d372ba72e1baae030d8f2581362e05cb7c61f9f85d39a1b8e7f33d8ed89
     spec:
       serviceAccountName: demo-telegraf-nodes
       enableServiceLinks: false
@@ -328,6 +336,8 @@ spec:
           env:
             - {name: NODE_NAME, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
             - {name: NODE_IP, valueFrom: {fieldRef: {fieldPath: status.hostIP}}}
+            - name: KAPACITOR_WRITE_TOKEN
+              valueFrom: {secretKeyRef: {name: "demo-write-token", key: token}}
             - name: INFLUXDB_USER
               valueFrom: {secretKeyRef: {name: "influxdb-writer", key: influxdb-user, optional: true}}
             - name: INFLUXDB_PASSWORD
@@ -379,7 +389,7 @@ spec:
         app.kubernetes.io/instance: demo
         app.kubernetes.io/component: inventory
       annotations:
-        kapacitor.dev/config: 1158d06db809bf39cc8bedce9014c8f130fd9444fc6fefcec9626951ce7bece9
+        kapacitor.dev/config: b4398fe52e13b91c67157d8d91e1f7dbc8a9539ff9658af660a41619565ddfdc
     spec:
       serviceAccountName: demo-telegraf
       enableServiceLinks: false
@@ -394,6 +404,8 @@ spec:
           image: "docker.io/library/telegraf:1.37"
           command: [/usr/bin/telegraf, --strict-env-handling, --config, /etc/telegraf/telegraf.conf]
           env:
+            - name: KAPACITOR_WRITE_TOKEN
+              valueFrom: {secretKeyRef: {name: "demo-write-token", key: token}}
             - name: INFLUXDB_USER
               valueFrom: {secretKeyRef: {name: "influxdb-writer", key: influxdb-user, optional: true}}
             - name: INFLUXDB_PASSWORD
@@ -447,8 +459,8 @@ spec:
     size: 8Gi
 ---
 # Source: kapacitor/templates/tests/members.yaml
-# `helm test` checks that the Service responds and that the members list each other. It doesn't
-# check readiness: use `kubectl get kc` for that.
+# `helm test` checks that another pod can reach a member, and that this member is ready. To check
+# the whole cluster, use `kubectl get kc`.
 apiVersion: v1
 kind: Pod
 metadata:
@@ -478,7 +490,7 @@ spec:
       image: "localhost/kapacitord:0.1.0"
       imagePullPolicy: IfNotPresent
       command: [/usr/bin/kapacitorctl]
-      args: [-url, "http://demo:9092", member, list]
+      args: [-url, "http://demo:9092", health]
       resources:
         requests:
           cpu: 10m

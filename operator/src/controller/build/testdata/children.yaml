@@ -314,6 +314,8 @@ spec:
           valueFrom:
             fieldRef:
               fieldPath: spec.nodeName
+        - name: KAPACITOR_AUTH_WRITE_TOKENS_FILE
+          value: /etc/kapacitor-secrets/write-tokens
         - name: KAPACITOR_INFLUXDB_0_USERNAME
           valueFrom:
             secretKeyRef:
@@ -436,6 +438,11 @@ spec:
               - key: keys
                 path: keys
               name: demo-cluster-keys
+          - secret:
+              items:
+              - key: accepted-tokens
+                path: write-tokens
+              name: demo-write-token
   updateStrategy:
     type: OnDelete
   volumeClaimTemplates:
