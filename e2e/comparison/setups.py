@@ -12,6 +12,7 @@ import typing
 from http import HTTPStatus
 
 from harness.api import Server
+from harness.member import WRITER_LOGIN, Member
 from lab import ADMIN
 
 TIMEOUT = 5  # seconds: Telegraf's default
@@ -23,16 +24,21 @@ WRITE_V2 = '/api/v2/write?bucket=lab&org=any&precision=s'
 class Url(typing.NamedTuple):
     address: str
     path: str
+    headers: dict[str, str] | None = None
 
     def post(self, lines):
         """Returns the status, or None if there is no response."""
         try:
-            return Server(self.address, TIMEOUT).ask('POST', self.path, lines).status
+            return Server(self.address, TIMEOUT).ask('POST', self.path, lines, self.headers).status
         except OSError, http.client.HTTPException:
             return None
 
     def accepts(self, lines):
         return self.post(lines) == HTTPStatus.NO_CONTENT
+
+
+def member_url(member: Member, path: str) -> Url:
+    return Url(member.address, path, WRITER_LOGIN)
 
 
 def influxdb(lab):
@@ -44,7 +50,7 @@ def several_urls(lab):
     """`outputs.influxdb` tries its URLs in random order."""
 
     def output(lines):
-        urls = [Url(member.address, '/cluster' + WRITE_V1) for member in lab.members]
+        urls = [member_url(member, '/cluster' + WRITE_V1) for member in lab.members]
         random.shuffle(urls)
         return any(url.accepts(lines) for url in urls)
 
@@ -70,7 +76,7 @@ def balancer(lab):
     def output(lines):
         members = ready or lab.members
         for member in random.sample(members, len(members)):
-            status = Url(member.address, '/cluster' + WRITE_V2).post(lines)
+            status = member_url(member, '/cluster' + WRITE_V2).post(lines)
             if status != HTTPStatus.SERVICE_UNAVAILABLE:
                 return status == HTTPStatus.NO_CONTENT
         return False
@@ -81,7 +87,7 @@ def balancer(lab):
 
 def each_member(lab):
     """Each member has its own output and buffer. A restart shows why the docs advise against it."""
-    return [Url(member.address, WRITE_V1).accepts for member in lab.members]
+    return [member_url(member, WRITE_V1).accepts for member in lab.members]
 
 
 class Setup(typing.NamedTuple):

@@ -26,13 +26,13 @@ from harness.checks import CheckFailed, until, until_equal
 from lab import DELAY, LATENESS, POLL_INTERVAL, POLL_TAKES, Lab, seconds
 from main import isolate, report
 from overload import Monitor
-from setups import SETUPS, Url
+from setups import SETUPS, Url, member_url
 
 MEMBERS = 3
 # All times and lengths are in seconds.
 INTERVAL = 10  # Telegraf's default, for samples and for flushes
 OVERDUE_READ_WITHIN = 60 + POLL_INTERVAL  # for a series that lags, and is new or has been silent
-POLLING_ENDS_AFTER = 360  # from when the last host begins to push
+POLLING_ENDS_AFTER = 90  # from when the last host begins to push
 AFTER_PUSHING = 130  # long enough for a false page
 DURATION = 580  # at least; long enough for the slowest `deadman`
 CHANCE_OF_CHANGE = 0.3  # that a point has another level than the previous one
@@ -119,7 +119,7 @@ class Writer(threading.Thread):
         self.host = host
         path = '/write?db=%s&rp=autogen&precision=s' % database
         self.influxdb = Url(lab.influxd.address, path)
-        self.members = [Url(member.address, '/cluster' + path) for member in lab.members]
+        self.members = [member_url(member, '/cluster' + path) for member in lab.members]
         self.dice = random.Random('%d/%s/%s' % (seed, database, host.name))
         self.may_push = True
         self.writes = []

@@ -76,6 +76,12 @@ class Pod:
         until(self.name + ' responds', lambda: server.ask('GET', ping).status < 300, interval=POLL)
         return server
 
+    def write(self, path: str, lines: str) -> None:
+        """Writes from outside the container, which takes the write token."""
+        server = self.server()
+        server.writer_login = {'Authorization': 'Token ' + self.exec('kapacitorctl', 'write-token', 'show').strip()}
+        server.post_lines(path, lines)
+
     def exec(self, *words, stdin=''):
         return self.kubectl('exec', '-i', self.name, '--', *words, stdin=stdin)
 
@@ -87,11 +93,11 @@ class Pod:
 
     def alert(self, task, properties):
         """Defines a task with these properties of `alert`, and writes a point of midnight UTC."""
-        server = self.server()
+        self.server()
         script = "stream|from().measurement('%s')|alert()%s" % (task, properties)
         self.exec('kapacitor', 'define', task, '-dbrp', 'db.rp', '-tick', '/dev/stdin', stdin=script)
         self.exec('kapacitor', 'enable', task)
-        server.post_lines('/write?db=db&rp=rp&precision=s', task + ' v=1 1767225600')
+        self.write('/write?db=db&rp=rp&precision=s', task + ' v=1 1767225600')
 
     def log_line(self, *parts):
         """Waits for a line of its log that has all these parts."""

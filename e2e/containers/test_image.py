@@ -12,6 +12,7 @@ def test_it_works_without_options(namespace):
     log = pod.file('/tmp/alerts.log')
     until('the alert is in /tmp', lambda: 'CRITICAL' in log.read_text(), interval=POLL)
     assert pod.file('/var/lib/kapacitor/admin.token').exists(), 'the data is in /var/lib/kapacitor'
+    assert pod.server().ask('GET', '/kapacitor/v1/alerts').status == 401, 'other hosts need credentials'
     pod.exec('kapacitord', 'health')
     pod.exec('kapacitorctl', 'member', 'list')
     pod.exec('kapacitor', 'backup', '/tmp/backup')

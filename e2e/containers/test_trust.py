@@ -73,7 +73,7 @@ def test_the_guide_reaches_slack_and_influxdb_behind_a_private_ca(namespace):
     kubectl('create', 'secret', 'generic', 'slack', '--from-literal=url=%s/slack' % company.url)
     kubectl('apply', '-f', 'examples/minimal.yaml', '-f', 'examples/task.yaml')
     wait('Ready', 'kc/demo', 'kt/cpu', 'kh/slack')
-    member.server().post_lines('/cluster/write?db=telegraf&rp=autogen', 'cpu,host=a usage_user=99')
+    member.write('/cluster/write?db=telegraf&rp=autogen', 'cpu,host=a usage_user=99')
     member.log_line('failed to deliver', UNKNOWN, 'trustedCA')
 
     with Influxd(namespace.folder / 'influxd') as influxd:

@@ -38,9 +38,9 @@ class Connection(http.client.HTTPConnection):
             raise OSError('%s %s: %d %s' % (method, path, response.status, response.body[:300]))
         return response.body.decode()
 
-    def post_lines(self, path, lines):
+    def post_lines(self, path, lines, headers: dict[str, str] | None = None):
         """Posts line protocol. Any status but 204 is an OSError."""
-        response = self.ask('POST', path, lines)
+        response = self.ask('POST', path, lines, headers)
         if response.status != 204:
             raise OSError('write refused: %d %s' % (response.status, response.body[:300]))
 
@@ -52,6 +52,7 @@ class Server:
         self.address = address
         self.url = 'http://' + address
         self.timeout = timeout
+        self.writer_login: dict[str, str] = {}  # the headers of `post_lines`
 
     def connection(self):
         """For many requests in a row."""
@@ -67,4 +68,4 @@ class Server:
 
     def post_lines(self, path, lines):
         with contextlib.closing(self.connection()) as connection:
-            connection.post_lines(path, lines)
+            connection.post_lines(path, lines, self.writer_login)

@@ -1,6 +1,7 @@
 """A kapacitord as a process: its configuration, its HTTP API and its metrics."""
 
 import collections
+import ipaddress
 import json
 import os
 import pathlib
@@ -17,6 +18,10 @@ DEFAULT_PORTS = Ports(9090, 9091, 9092)
 
 # With these options, no request needs a login.
 NO_LOGIN = {'auth': {'anonymous': ['all']}}
+
+# Members on other hosts accept only writes with this token.
+WRITE_TOKEN = 'write-token-of-the-tests'
+WRITER_LOGIN = {'Authorization': 'Token ' + WRITE_TOKEN}
 
 
 def kapacitord(programs):
@@ -53,6 +58,9 @@ class Member(Process, Server):
         self.config = os.path.abspath(os.path.join(dir, 'kapacitor.conf'))
         Process.__init__(self, [*command, '-config', self.config], dir, **process)
         Server.__init__(self, '%s:%d' % (host, self.ports.http), timeout)
+        if not ipaddress.ip_address(host).is_loopback:
+            self.environment = self.environment | {'KAPACITOR_AUTH_WRITE_TOKEN': WRITE_TOKEN}
+            self.writer_login = WRITER_LOGIN
         self.data_dir = os.path.join(self.dir, 'data')
         defaults = {
             'hostname': host,

@@ -47,6 +47,23 @@ diagnose() {
 
 # --- the commands that checks run ------------------------------------------------------------
 members() { k exec "demo-$1" -- kapacitorctl member list; }
+url_of() { echo "http://$(k get pod "demo-$1" -o jsonpath='{.status.podIP}'):9092"; }
+write_token() { k get secret demo-write-token -o jsonpath='{.data.token}' | base64 -d; }
+# write POD PREFIX: writes the lines of standard input, as Telegraf does.
+write() { curl -sSf -m 5 -u "telegraf:$(write_token)" --data-binary @- "$(url_of "$1")$2/write?db=smoke&rp=autogen"; }
+# answers STATUS PATH [CURL OPTION...]
+answers() { curl -s -m 5 -o /dev/null -w '%{http_code}' "${@:3}" "$(url_of 0)$2" | tee /dev/stderr | grep -qx "$1"; }
+is_closed() {
+    answers 200 /metrics && answers 401 /kapacitor/v1/alerts && answers 401 '/write?db=smoke' -d 'm v=1' &&
+        answers 401 /kapacitor/v1/silences -d '{}' && ! answers 200 /kapacitor/v1/alerts -u "telegraf:$(write_token)"
+}
+is_open_to_port_forward() {
+    kubectl -n $ns port-forward service/demo 18992:9092 &
+    local forwarder=$! status=0
+    curl -sSf -m 5 --retry 5 --retry-delay 1 --retry-connrefused http://localhost:18992/kapacitor/v1/alerts || status=1
+    kill $forwarder
+    return $status
+}
 # sees POD N: the member lists exactly the first N by their stable names, all alive.
 sees() {
     members "$1" >"$work/list" || { cat "$work/list"; return 1; }
@@ -79,7 +96,7 @@ broken() {
     k exec -i demo-0 -- kapacitor define broken -type stream -dbrp smoke.autogen -tick /dev/stdin \
         <<<"stream|from().measurement('b')|alert().crit(lambda: \"v\" + 'text' > 9)" && k exec demo-0 -- kapacitor enable broken
 }
-feed() { printf 'b v=%s\n' 1 2 3 4 5 6 7 8 9 10 | curl -sSf -m 5 --data-binary @- "http://$(k get pod demo-0 -o jsonpath='{.status.podIP}'):9092/kapacitor/v1/write?db=smoke&rp=autogen"; }
+feed() { printf 'b v=%s\n' 1 2 3 4 5 6 7 8 9 10 | write 0 /kapacitor/v1; }
 fails() { feed && problems False '1 problem: task broken (task-fails)'; }
 version() { k get kc demo -o jsonpath='{.metadata.resourceVersion}'; }
 # A change of the resource makes the operator reconcile at once; the status must stay as it is.
@@ -93,8 +110,7 @@ no_pods() { [ -z "$(k get pods -o name)" ]; }
 hot() {
     local at=$1 m; shift
     for m in "$@"; do
-        printf 'm,host=a v=10 %s\nm,host=b v=10 %s\n' "$at" "$at" | curl -sSf -m 5 --data-binary @- \
-            "http://$(k get pod "demo-$m" -o jsonpath='{.status.podIP}'):9092/kapacitor/v1/write?db=smoke&rp=autogen" || return 1
+        printf 'm,host=a v=10 %s\nm,host=b v=10 %s\n' "$at" "$at" | write "$m" /kapacitor/v1 || return 1
     done
 }
 define() {
@@ -121,7 +137,7 @@ install() {
 no_cluster_role() { ! kubectl get clusterrole,clusterrolebinding -o name | grep kapacitor; }
 unsigned() {
     local url
-    url=http://$(k get pod demo-0 -o jsonpath='{.status.podIP}'):9092/kapacitor/v1/cluster/members
+    url=$(url_of 0)/kapacitor/v1/cluster/members
     [ "$(curl -s -m 5 -o "$work/answer" -w '%{http_code}' -X "$1" "$url${2-}" -d '{"rpc-address": "demo-1.demo-members:9091"}')" = 401 ]
 }
 namespaces() {
@@ -156,8 +172,7 @@ select_team() {
     k patch kc demo --type=merge -p '{"spec":{"namespaceSelector":{"matchLabels":{"kubernetes.io/metadata.name":"team"}},"namespaceDatabases":{"team":["smoke"]}}}'
 }
 team_alert() {
-    curl -sSf -m 5 -d 'l v=10' "http://$(k get pod demo-0 -o jsonpath='{.status.podIP}'):9092/cluster/write?db=smoke&rp=autogen" &&
-        sleep 1 && grep team.load/team.hook "$work/team"
+    write 0 /cluster <<<'l v=10' && sleep 1 && grep team.load/team.hook "$work/team"
 }
 secret_hidden() {
     { k exec demo-1 -- kapacitor show-topic-handler team.load team.hook; k exec demo-1 -- kapacitor history; kubectl get kapacitor,events -A -o yaml
@@ -203,6 +218,9 @@ check "three members, ready and in sync" 60 ready 3
 check "every member lists the three by their stable names" 20 all_see 3
 k get kc; members 0
 known=$(ids)
+check "other hosts get only the metrics without credentials" 3 is_closed
+check "kubectl port-forward needs no credentials" 10 is_open_to_port_forward
+check "kapacitorctl checks the Service without credentials" 10 k exec demo-0 -- kapacitorctl -url http://demo:9092 health
 
 # --- one alert ------------------------------------------------------------------------------
 touch "$work/received"

@@ -34,6 +34,8 @@ pub struct Events {
     next: Arc<AtomicU64>,
     /// The data directories of the members that are written to as by a subscription.
     subscribed: Arc<Mutex<BTreeMap<SocketAddr, PathBuf>>>,
+    /// The `Authorization` header of all other writes.
+    login: Option<Arc<str>>,
 }
 
 /// A running load; it ends with [`Load::stop`] or when it is dropped.
@@ -55,6 +57,11 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 }
 
 impl Events {
+    /// Events for members on other hosts, which accept writes only with their write token.
+    pub fn with_write_token(token: &str) -> Self {
+        Self { login: Some(format!("Token {token}").into()), ..Self::default() }
+    }
+
     /// Writes to these members on the path of subscriptions, so that they compare the events.
     pub fn subscribe(&self, members: &[Member]) {
         let directories = members.iter().map(|member| (member.http(), member.data_dir()));
@@ -87,9 +94,10 @@ impl Events {
         let path = |prefix| format!("{prefix}/write?db=telegraf&rp=autogen");
         let body = lines.as_bytes();
         let data_dir = lock(&self.subscribed).get(&member).cloned();
+        let login = self.login.as_deref().map(|login| ("Authorization", login));
         let answer = match data_dir {
             Some(data_dir) => ask_as_admin(member, &data_dir, "POST", &path("/subscription"), body),
-            None => http::request(member, "POST", &path("/kapacitor/v1"), &[], body),
+            None => http::request(member, "POST", &path("/kapacitor/v1"), login.as_slice(), body),
         };
         let taken = answer.is_ok_and(|answer| answer.status == 204);
         if taken {

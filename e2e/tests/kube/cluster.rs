@@ -209,8 +209,7 @@ impl<'a> Cluster<'a> {
         });
     }
 
-    /// Asks a member's HTTP API. It logs in as an admin, except to write points and to see the
-    /// cluster.
+    /// Asks a member's HTTP API. It logs in as an admin, except to write points.
     pub(crate) fn http(
         &self,
         ordinal: usize,
@@ -219,23 +218,33 @@ impl<'a> Cluster<'a> {
         body: &str,
     ) -> Result<Answer, String> {
         let to = SocketAddr::new(self.namespace.pod_ip(&self.pod(ordinal))?, 9092);
-        let is_open = path == "/cluster" || path.starts_with("/write");
-        let login = if is_open { None } else { Some(self.admin_login(ordinal)?) };
-        let headers: Vec<_> = login.iter().map(|login| ("Authorization", &**login)).collect();
+        let login = match path {
+            "/cluster" => self.signed_login(&self.host(ordinal))?,
+            _ if path.starts_with("/write") => format!("Token {}", self.write_token()?),
+            _ => self.signed_login(&text(&self.view(ordinal)?["cluster-id"]))?,
+        };
+        let headers = [("Authorization", &*login)];
         let path = format!("/kapacitor/v1{path}");
         http::request(to, method, &path, &headers, body.as_bytes())
             .map_err(|e| format!("{to}: {e}"))
     }
 
-    /// A token that is signed with the operator's key.
-    fn admin_login(&self, ordinal: usize) -> Result<String, String> {
+    /// The token in the Secret that the operator generates.
+    pub(crate) fn write_token(&self) -> Result<String, String> {
+        let secret = self.namespace.get("secret", &format!("{}-write-token", self.name));
+        let token = STANDARD.decode(secret["data"]["token"].as_str().ok_or("there is no token")?);
+        Ok(String::from_utf8_lossy(&token.map_err(|e| e.to_string())?).into_owned())
+    }
+
+    /// A token that is signed with the operator's key. With a member's host name as its audience it
+    /// can read, and with the ID of the cluster it can do everything.
+    fn signed_login(&self, audience: &str) -> Result<String, String> {
         let decode = |text: &str| STANDARD.decode(text).map_err(|e| e.to_string());
         let secret = self.namespace.get("secret", &format!("{}-admin-key", self.name));
         let pem = decode(secret["data"]["private-key.pem"].as_str().ok_or("there is no key")?)?;
         let der = decode(String::from_utf8_lossy(&pem).lines().nth(1).unwrap_or_default())?;
         let key = SigningKey::from_bytes(der.last_chunk().ok_or("the key is too short")?);
-        let cluster = self.http(ordinal, "GET", "/cluster", "")?.success()?.json();
-        let claims = json!({"aud": cluster["cluster-id"], "exp": 4_000_000_000_u64});
+        let claims = json!({"aud": audience, "exp": 4_000_000_000_u64});
         let parts =
             [json!({"alg": "EdDSA"}), claims].map(|part| URL_SAFE_NO_PAD.encode(part.to_string()));
         let signed = parts.join(".");

@@ -69,12 +69,15 @@ fn a_deleted_secret_of_keys_is_put_back() {
     let namespace = Namespace::new("keys");
     let cluster = Cluster::apply(&namespace, TWO);
     cluster.await_sync(2);
-    let keys = || namespace.get("secret", "demo-cluster-keys")["data"].clone();
-    let before = keys();
-    namespace.kubectl(&["delete", "secret", "demo-cluster-keys"]);
-    cluster.annotate("deleted=keys");
-    let after = until("the Secret is back", || Some(keys()).filter(Json::is_object).ok_or("no"));
-    assert_eq!(after, before);
+    for name in ["demo-cluster-keys", "demo-write-token"] {
+        let keys = || namespace.get("secret", name)["data"].clone();
+        let before = keys();
+        namespace.kubectl(&["delete", "secret", name]);
+        cluster.annotate(&format!("deleted-{name}=true"));
+        let after =
+            until("the Secret is back", || Some(keys()).filter(Json::is_object).ok_or("no"));
+        assert_eq!(after, before);
+    }
 }
 
 /// Drops the packets between two pods until it is dropped itself.

@@ -12,7 +12,7 @@ use e2e::{Receiver, until};
 
 use super::scale_under_load::TURN;
 use crate::cluster::{Cluster, node, text};
-use crate::namespace::Namespace;
+use crate::namespace::{Namespace, must};
 
 /// With this many connections, nearly always some lead to each member that leaves.
 const WRITERS: usize = 12;
@@ -24,6 +24,7 @@ const TIMEOUT: Duration = Duration::from_secs(5);
 /// Writes as Telegraf does: it keeps its connection until a write fails.
 struct Writer {
     service: SocketAddr,
+    token: String,
     connection: Option<BufReader<TcpStream>>,
 }
 
@@ -49,7 +50,8 @@ impl Writer {
         };
         let request = format!(
             "POST /cluster/write?db=smoke&rp=autogen HTTP/1.1\r\nHost: demo:9092\r\n\
-             Content-Length: {}\r\n\r\n{line}",
+             Authorization: Token {}\r\nContent-Length: {}\r\n\r\n{line}",
+            self.token,
             line.len()
         );
         connection.get_mut().write_all(request.as_bytes())?;
@@ -89,10 +91,11 @@ fn scaling_down_loses_no_write_that_the_service_has_accepted() {
     let address = text(&namespace.get("service", "demo")["spec"]["clusterIP"]);
     let service = SocketAddr::new(address.parse().expect("an address"), 9092);
 
+    let token = must(cluster.write_token());
     let is_stopped = AtomicBool::new(false);
     let next = AtomicU64::new(0);
     let write_until_stopped = || {
-        let mut writer = Writer { service, connection: None };
+        let mut writer = Writer { service, token: token.clone(), connection: None };
         let mut accepted = Vec::new();
         while !is_stopped.load(Ordering::Relaxed) {
             let host = format!("h{}", next.fetch_add(1, Ordering::Relaxed));

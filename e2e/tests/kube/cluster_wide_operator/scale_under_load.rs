@@ -64,7 +64,7 @@ fn three_to_five_to_two(test: &str, delay_seconds: u64) {
     });
     let address =
         |ordinal: usize| SocketAddr::new(must(namespace.pod_ip(&cluster.pod(ordinal))), 9092);
-    let events = Events::default();
+    let events = Events::with_write_token(&must(cluster.write_token()));
     let load = Load::start(&events, rate(), 1);
     let write_to = |n: usize| load.set(&events, &(0..n).map(address).collect::<Vec<_>>());
     write_to(3);

@@ -5,6 +5,8 @@
 use std::net::SocketAddr;
 use std::time::UNIX_EPOCH;
 
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
 use e2e::http::{self, Answer};
 use e2e::until;
 
@@ -22,10 +24,13 @@ ingress: {enabled: true}
 ";
 
 /// A browser that has opened the page at `https://HOST/PREFIX`.
+#[derive(Clone)]
 struct Browser {
     service: SocketAddr,
     host: String,
     prefix: String,
+    /// The `Authorization` header.
+    login: String,
 }
 
 impl Browser {
@@ -34,6 +39,7 @@ impl Browser {
         let headers = [
             ("Host", &*self.host),
             ("Origin", &origin),
+            ("Authorization", &self.login),
             ("Sec-Fetch-Site", "same-origin"),
             ("Content-Type", "application/x-www-form-urlencoded"),
             ("X-Forwarded-Proto", "https"),
@@ -73,8 +79,11 @@ fn silences_and_acknowledgements_work_under_the_external_name() {
     let service = format!("{}:{}", node(), port["nodePort"]).parse().expect("an address");
     let prefix = text(&rule["http"]["paths"][0]["path"]);
     assert_eq!(prefix, "/kapacitor");
-    let browser = Browser { service, host: text(&rule["host"]), prefix: prefix.clone() };
-    let stranger = Browser { service, host: "evil.example".to_owned(), prefix };
+    let password = must(cluster.exec(0, &["kapacitorctl", "user", "add", "ann"]));
+    let login = format!("Basic {}", STANDARD.encode(format!("ann:{}", password.trim())));
+    let browser = Browser { service, host: text(&rule["host"]), prefix, login };
+    let stranger = Browser { host: "evil.example".to_owned(), ..browser.clone() };
+    let anonymous = Browser { login: String::new(), ..browser.clone() };
 
     for (path, status) in [("", 307), ("/", 303), ("/kapacitor/v1/ping", 204)] {
         until(&format!("{path:?} below the external path has the status {status}"), || {
@@ -83,6 +92,7 @@ fn silences_and_acknowledgements_work_under_the_external_name() {
         });
     }
 
+    assert_eq!(must(anonymous.send("GET", "/ui/alert?topic=hot&id=a", "")).status, 401);
     for (page, action, fields, list) in [
         ("/ui/alert?topic=hot&id=a", "/ui/acknowledge", "topic=hot&id=a", "acknowledgements"),
         ("/ui/new-silence?task=hot", "/ui/new-silence", "task=hot&for=2h", "silences"),

@@ -49,7 +49,7 @@ fn scaling_out_lowers_the_load_of_each_member() {
         });
         cluster.define(0, &task);
     }
-    let events = Events::default();
+    let events = Events::with_write_token(&must(cluster.write_token()));
     let load = Load::start(&events, POINTS_PER_SECOND, 1);
     let measure = |members: usize| {
         let address = |n| SocketAddr::new(must(namespace.pod_ip(&cluster.pod(n))), 9092);

@@ -70,7 +70,9 @@ fn one_command_installs_members_telegraf_the_library_and_a_handler() {
     let address = text(&namespace.get("service", "demo")["spec"]["clusterIP"]);
     let service = SocketAddr::new(address.parse().expect("an address"), 9092);
     let path = "/cluster/write?db=kubernetes&rp=autogen";
-    let answer = http::request(service, "POST", path, &[], sample().as_bytes());
+    let login = format!("Token {}", must(cluster.write_token()));
+    let answer =
+        http::request(service, "POST", path, &[("Authorization", &login)], sample().as_bytes());
     must(answer.expect("the Service answers").success());
 
     let expected = [

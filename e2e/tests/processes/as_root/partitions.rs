@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use e2e::cluster::{everyone_lists, has_status};
 use e2e::{Events, Lab, Member, Receiver, until};
 
-use super::lab_of;
+use super::{WRITE_TOKEN, lab_of};
 use crate::faults::{
     RATE, TOPICS, addresses, all, at_most, each_once, pass, produce, received_once,
     states_are_equal, watch,
@@ -22,7 +22,7 @@ fn apart(hosts: u8, groups: &[&[usize]]) {
     let (lab, members) = lab_of(hosts, |_| ());
     let n = usize::from(hosts);
     let receiver = Receiver::start_on(Lab::HERE);
-    let events = Events::default();
+    let events = Events::with_write_token(WRITE_TOKEN);
     watch(&members, TOPICS, &receiver);
     produce(&members, &events, &receiver, Duration::from_secs(2));
     each_once(&receiver, &members);
@@ -81,7 +81,7 @@ fn a_partition_of_two_members_from_two_sends_at_most_one_copy_per_side() {
 fn losing_every_fifth_udp_packet_causes_no_duplicates() {
     let (lab, members) = lab_of(3, |_| ());
     let receiver = Receiver::start_on(Lab::HERE);
-    let events = Events::default();
+    let events = Events::with_write_token(WRITE_TOKEN);
     watch(&members, TOPICS, &receiver);
     lab.lose_udp(20);
     produce(&members, &events, &receiver, Duration::from_secs(40));
@@ -114,7 +114,7 @@ fn the_doctor_reports_two_members_that_are_connected_only_through_a_third() {
 fn a_member_that_can_send_but_not_receive_causes_at_most_one_duplicate() {
     let (lab, members) = lab_of(3, |_| ());
     let receiver = Receiver::start_on(Lab::HERE);
-    let events = Events::default();
+    let events = Events::with_write_token(WRITE_TOKEN);
     watch(&members, TOPICS, &receiver);
     lab.deafen(0, &[1, 2]);
     produce(&members, &events, &receiver, Duration::from_secs(20));
