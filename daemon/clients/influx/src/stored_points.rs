@@ -7,6 +7,7 @@
 //! The reader does not ask for the version of the server, which not all of them tell. It sends what
 //! InfluxDB 1 understands, and adapts to refusals.
 
+mod counts;
 mod keys;
 mod last_points;
 mod rows;
@@ -26,6 +27,7 @@ use model::{Dbrp, Extent, Point, Str, Tags, Time};
 use serde_json::Value as Json;
 use tokio::time::timeout;
 
+pub use self::counts::FieldCounts;
 pub use self::keys::IntegerFields;
 use self::keys::field_keys_of_each;
 use self::rows::{Converter, Layout};

@@ -67,7 +67,7 @@ impl Inbox {
         let write = points.write;
         assert!(self.last_write == 0 || write.number > self.last_write, "a write came twice");
         self.last_write = write.number;
-        let is_local = !write.is_shared() && write.polled.is_none();
+        let is_local = !write.is_shared() && !write.was_read();
         self.is_local = Some(is_local && self.is_local != Some(false));
         // Most tasks never have more than one write waiting.
         if self.queue.capacity() == 0 {
@@ -160,11 +160,11 @@ impl Inbox {
         self.queue.front().map_or(&[], |Queued { points: first, .. }| &first.points[self.done..])
     }
 
-    /// All points that are not done, except for polled ones.
+    /// All points that are not done, except for those that were read from InfluxDB.
     pub(crate) fn live_points(&self) -> impl Iterator<Item = &Arc<Point>> {
         let later = self.queue.iter().skip(1).map(|queued| &*queued.points.points);
         let rests = self.writes().zip(std::iter::once(self.rest()).chain(later));
-        rests.filter(|(write, _)| write.polled.is_none()).flat_map(|(_, points)| points)
+        rests.filter(|(write, _)| !write.was_read()).flat_map(|(_, points)| points)
     }
 
     /// The kind of the first write, if it was polled.

@@ -5,6 +5,7 @@ mod falling_behind;
 mod levels;
 mod phase;
 mod polled_points;
+mod recovered_points;
 mod serve_state;
 mod source;
 mod step;

@@ -148,6 +148,19 @@ impl WriteLog {
         write
     }
 
+    /// Logs points that a check against InfluxDB has found missing. They must be in order of time.
+    pub fn add_recovered(&mut self, now: Instant, dbrp: &Dbrp) -> Logged {
+        self.add_read(now, dbrp, None)
+    }
+
+    fn add_read(&mut self, now: Instant, dbrp: &Dbrp, polled: Option<Polled>) -> Logged {
+        self.expire(now);
+        let index = self.index_of(dbrp);
+        // No other member has this write, so any unique fingerprint will do.
+        let fingerprint = fingerprint(dbrp, self.last().log ^ self.last().number, &[]);
+        self.own.add_read(now, index, fingerprint, polled)
+    }
+
     fn note_subscribed(&mut self, now: Instant, index: usize) {
         let database = &mut self.databases[index];
         if !database.is_subscribed {
@@ -378,6 +391,16 @@ impl WriteLog {
     /// probe that does not reach InfluxDB.
     pub fn is_broken(&self, dbrp: &Dbrp) -> bool {
         self.watches(std::slice::from_ref(dbrp)).any(|watch| watch.is_broken)
+    }
+
+    /// The time by which the latest write should have come that tasks have to copy or read, if that
+    /// is recent.
+    pub fn last_missed(&self, now: Instant, dbrp: &Dbrp) -> Option<Instant> {
+        if self.is_broken(dbrp) {
+            return Some(now);
+        }
+        let recent = self.overdue(dbrp, now - RETENTION);
+        recent.filter(|write| self.is_missed(now, *write)).last().map(|write| write.since + GRACE)
     }
 
     /// When the last write to a database came here.

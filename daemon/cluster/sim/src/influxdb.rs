@@ -7,7 +7,7 @@ use std::sync::Arc;
 use engine::Series;
 use model::{BatchPoint, Dbrp, Extent, Point, Str, Tags, Time, Value};
 use replica::Read;
-use sources::{Catalog, Contents, NewestStore, PollError, Store};
+use sources::{Catalog, Contents, CountStore, FieldCounts, NewestStore, PollError, Store};
 
 use crate::fleet::Batch;
 use crate::rules::DBRP;
@@ -120,6 +120,43 @@ impl Store for InfluxDb {
         }
         Ok(found)
     }
+}
+
+impl CountStore for InfluxDb {
+    async fn count(
+        &self,
+        measurement: &Str,
+        times: &Range<Time>,
+        fields: &[Str],
+    ) -> Result<FieldCounts, PollError> {
+        let points = self.series_of(Some(measurement)).flat_map(|series| within(series, times));
+        Ok(count_values(points, fields))
+    }
+
+    async fn count_by_series(
+        &self,
+        measurement: &Str,
+        extent: Extent<'_>,
+        fields: &[Str],
+        _limit: usize,
+    ) -> Result<Vec<(Tags, FieldCounts)>, PollError> {
+        let counts = self.series_of(Some(measurement)).filter_map(|series| {
+            let tags = &within(series, extent.times).next()?.tags;
+            let is_selected = extent.series.is_empty() || extent.series.contains(tags);
+            is_selected.then(|| (tags.clone(), count_values(within(series, extent.times), fields)))
+        });
+        Ok(counts.collect())
+    }
+}
+
+fn count_values<'a>(points: impl Iterator<Item = &'a Arc<Point>>, fields: &[Str]) -> FieldCounts {
+    let mut counts = FieldCounts::new();
+    for (name, _) in points.flat_map(|point| &point.fields) {
+        if fields.is_empty() || fields.contains(name) {
+            *counts.entry(name.clone()).or_default() += 1;
+        }
+    }
+    counts
 }
 
 impl NewestStore for InfluxDb {

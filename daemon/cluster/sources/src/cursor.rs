@@ -14,9 +14,9 @@ mod tests;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
-use engine::{READ_OVERLAP, SeriesKey, USUAL_AGE};
-use model::{Duration, Extent, Point, Str, Tags, Time};
-use rustc_hash::FxHashMap;
+use engine::{READ_OVERLAP, USUAL_AGE};
+use model::{Duration, Extent, Point, Str, Time};
+use replica::Polled;
 
 use self::measurement::Measurement;
 
@@ -37,9 +37,9 @@ pub struct PollLimits {
     /// How far a poll goes back from the newest point of a measurement.
     overlap: Duration,
     /// Older points are not read.
-    catch_up: Duration,
+    pub(crate) catch_up: Duration,
     /// The number of points that may be in memory at once, and of series in one measurement.
-    points: usize,
+    pub(crate) points: usize,
 }
 
 impl PollLimits {
@@ -50,6 +50,12 @@ impl PollLimits {
             catch_up: catch_up.max(READ_OVERLAP),
             points: MAX_POINTS.min(memory / BYTES_PER_POINT),
         }
+    }
+
+    /// The number of runs of timestamps that the ledger of a database may have. One takes about 30
+    /// bytes.
+    pub(crate) fn ledger_size(self) -> usize {
+        4 * self.points
     }
 }
 
@@ -73,16 +79,6 @@ pub enum PollError {
     ClockBehind,
 }
 
-pub(crate) type Pushes = FxHashMap<SeriesKey, Push>;
-
-/// The pushed points of one series.
-#[derive(Clone, Copy)]
-pub(crate) struct Push {
-    pub(crate) newest: Time,
-    /// When the last one arrived.
-    pub(crate) arrived: Time,
-}
-
 /// The stored points of a database.
 pub trait Store {
     /// The names of all measurements.
@@ -101,15 +97,40 @@ pub trait Store {
     ) -> impl Future<Output = Result<Vec<Arc<Point>>, PollError>> + Send;
 }
 
-/// The points of a poll, or of a part of it. Both lists are in order of time.
+/// The points of a poll, or of a part of it. There is a list for each kind of [`Polled`] points, in
+/// order of time.
 #[derive(Default)]
 pub struct Found {
-    /// See [`replica::Polled::Earlier`].
-    pub earlier: Vec<Arc<Point>>,
-    pub current: Vec<Arc<Point>>,
+    earlier: Vec<Arc<Point>>,
+    behind: Vec<Arc<Point>>,
+    current: Vec<Arc<Point>>,
+    ahead: Vec<Arc<Point>>,
     /// For each measurement, the number of points that are found for the first time, and the time
     /// of the newest.
     pub(crate) new: BTreeMap<Str, (usize, Time)>,
+}
+
+impl Found {
+    fn lists(&mut self) -> [&mut Vec<Arc<Point>>; 4] {
+        [&mut self.earlier, &mut self.behind, &mut self.current, &mut self.ahead]
+    }
+
+    /// Drops the points that no task wants.
+    pub fn retain(&mut self, is_wanted: impl Fn(&Point) -> bool) {
+        for points in self.lists() {
+            points.retain(|point| is_wanted(point));
+        }
+    }
+
+    /// The lists, in the order in which tasks get them.
+    pub(crate) fn into_writes(self) -> [(Polled, Vec<Arc<Point>>); 4] {
+        [
+            (Polled::Earlier, self.earlier),
+            (Polled::Behind, self.behind),
+            (Polled::Current, self.current),
+            (Polled::Ahead, self.ahead),
+        ]
+    }
 }
 
 /// The reason why a part of a poll was not read.
@@ -290,8 +311,9 @@ impl Cursor {
             let measurement = self.measurements.get_mut(name).expect("it was just read");
             measurement.advance(points, self.now, is_repeated, &mut found);
         }
-        found.earlier.sort_by_key(|point| point.time);
-        found.current.sort_by_key(|point| point.time);
+        for points in found.lists() {
+            points.sort_by_key(|point| point.time);
+        }
         self.last_part = Some((until, until.since(start)));
         self.complete_until = self.now;
         // A measurement that is too large may still yield its first parts.
@@ -329,14 +351,18 @@ impl Cursor {
         Ok(all)
     }
 
-    pub(crate) fn note_pushes(&mut self, pushes: &Pushes) {
+    /// Leaves the search for series that lag to the checks, for the points from `checked_from` on.
+    /// They have found the `missing` points, whose series the next poll reads.
+    pub(crate) fn follow_checks(&mut self, now: Time, checked_from: Time, missing: &[Arc<Point>]) {
         for measurement in self.measurements.values_mut() {
-            measurement.note_pushes(pushes);
+            measurement.checked_from = checked_from;
         }
-    }
-
-    /// The latest time at which a point is due of a series that tasks want and no writer pushes.
-    pub(crate) fn unpushed_due(&self, is_wanted: impl Fn(&Str, &Tags) -> bool) -> Option<Time> {
-        self.measurements.values().filter_map(|known| known.unpushed_due(&is_wanted)).max()
+        for point in missing {
+            let name = Some(point.name.clone());
+            let name = if self.measurements.contains_key(&name) { name } else { None };
+            if let Some(measurement) = self.measurements.get_mut(&name) {
+                measurement.note_stored(point, now);
+            }
+        }
     }
 }

@@ -3,16 +3,16 @@
 use std::collections::BTreeSet;
 
 use member::Now;
-use model::{Dbrp, Str, Tags, Time};
+use model::{Dbrp, Str};
 
 use crate::cursor::Cursor;
 use crate::{Found, PollError, Store};
 
 /// A request to read the new points of a database.
 ///
-/// Call [`Poll::next_part`] until it returns `None` or fails. Pass each part through
-/// [`Sources::handle_found`](crate::Sources::handle_found), and then to the tasks. Then call
-/// [`Poll::end`].
+/// Call [`Poll::next_part`] until it returns `None` or fails. Pass the points of each part that
+/// tasks want through [`Sources::handle_found`](crate::Sources::handle_found), and then to the
+/// tasks. Then call [`Poll::end`].
 pub struct Poll {
     pub dbrp: Dbrp,
     /// The name of the InfluxDB to read from.
@@ -30,9 +30,7 @@ pub struct Poll {
 /// A [`Poll`] that has ended, for [`Sources::handle_poll`](crate::Sources::handle_poll).
 pub struct PollOutcome {
     pub(crate) poll: Poll,
-    /// If the poll succeeded: the latest time at which a point is due of a series that depends on
-    /// polling.
-    pub(crate) result: Result<Option<Time>, PollError>,
+    pub(crate) result: Result<(), PollError>,
 }
 
 impl Poll {
@@ -59,13 +57,7 @@ impl Poll {
         self.cursor.next_part(store).await
     }
 
-    /// `is_wanted` returns true for the series that tasks read, given a measurement and tags.
-    pub fn end(
-        self,
-        result: Result<(), PollError>,
-        is_wanted: impl Fn(&Str, &Tags) -> bool,
-    ) -> PollOutcome {
-        let result = result.map(|()| self.cursor.unpushed_due(is_wanted));
+    pub fn end(self, result: Result<(), PollError>) -> PollOutcome {
         PollOutcome { poll: self, result }
     }
 }

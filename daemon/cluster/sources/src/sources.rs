@@ -1,6 +1,7 @@
 //! The state machine, and its inputs and outputs. Each submodule answers one question.
 
 mod arrival;
+mod checks;
 mod local_failure;
 mod outages;
 mod polls;
@@ -13,20 +14,22 @@ use std::time::Duration;
 
 use engine::LastData;
 use member::{Instant, Now};
-use model::line_protocol::Measurement;
+use model::line_protocol::Selection;
 use model::{Dbrp, Point, Str, Time};
 use replica::{COMPARE_INTERVAL, WriteLog};
 use rpc::WriteKind;
 
 pub use self::arrival::Arrival;
+use self::checks::Checking;
 use self::local_failure::LocalFailure;
 pub use self::polls::PollTarget;
 use self::polls::Polling;
 use self::probes::Probing;
 use self::surveys::Survey;
+use crate::ledger::Origin;
 use crate::received::{Received, Transport};
 use crate::server::Server;
-use crate::{NewestPoints, PointCounts, Poll, PollError, PollLimits, Probe};
+use crate::{Check, NewestPoints, PointCounts, Poll, PollError, PollLimits, Probe};
 
 /// The measurements that tasks name in each database, and `None` if any task reads all of them.
 pub type Wanted = BTreeMap<Dbrp, BTreeSet<Option<Str>>>;
@@ -45,6 +48,13 @@ pub enum Output {
     Probe(Probe),
     /// Run the poll, and call [`Sources::handle_poll`].
     Poll(Box<Poll>),
+    /// Run the check, and call [`Sources::handle_check`].
+    Check(Box<Check>),
+    /// Pass these points to the tasks, as a write from [`WriteLog::add_recovered`].
+    Recover {
+        dbrp: Dbrp,
+        points: Vec<Arc<Point>>,
+    },
     /// An outage has begun or ended, or InfluxDB has turned out to store a database. Pass each task
     /// its [`Sources::status`] and check it, even if it is idle.
     CheckTasks,
@@ -73,6 +83,12 @@ pub enum Notice {
     PollingFailed(PollTarget, PollError),
     /// All series are pushed, so polling is no longer needed.
     PollingEnded(Dbrp),
+    /// A check has found this many stored points that hadn't arrived.
+    Recovered {
+        dbrp: Dbrp,
+        points: usize,
+    },
+    CheckFailed(PollTarget, PollError),
 }
 
 /// A database that tasks read.
@@ -86,6 +102,7 @@ struct Database {
     last_stored: Option<Instant>,
     probing: Probing,
     polling: Option<Polling>,
+    checking: Checking,
 }
 
 /// A member's InfluxDBs and the databases that its tasks read, as a state machine without I/O.
@@ -95,7 +112,7 @@ struct Database {
 /// methods only read.
 #[derive(Default)]
 pub struct Sources {
-    /// `None` if `[task] catch-up` is off, and with it probes and polls.
+    /// `None` if `[task] catch-up` is off, and with it probes, polls and checks.
     limits: Option<PollLimits>,
     servers: BTreeMap<Str, Server>,
     /// The name of the default InfluxDB.
@@ -121,7 +138,7 @@ pub struct Sources {
 }
 
 impl Sources {
-    /// Without `limits`, nothing is probed or polled.
+    /// Without `limits`, nothing is probed, polled or checked.
     pub fn new(limits: Option<PollLimits>) -> Self {
         Self { limits, ..Self::default() }
     }
@@ -140,7 +157,7 @@ impl Sources {
     pub fn tick(&mut self, now: Now, wanted: Wanted, log: &mut WriteLog) {
         // A task that is new now may have started right after the previous tick.
         let previous_tick = self.last_tick.replace(now.wall).unwrap_or(now.wall);
-        self.set_wanted(wanted, previous_tick);
+        self.set_wanted(now.wall, wanted, previous_tick);
         self.is_member_slow = log.contact.is_slow();
 
         self.start_pings(now);
@@ -150,12 +167,13 @@ impl Sources {
         self.announce_outages();
         self.check_local_failure(now.into(), &mut log.contact);
         if let Some(limits) = self.limits {
+            self.update_checks(now, limits, log);
             self.update_polling(now, limits, log);
             self.update_probes(now, log);
         }
     }
 
-    fn set_wanted(&mut self, wanted: Wanted, since: Time) {
+    fn set_wanted(&mut self, now: Time, wanted: Wanted, since: Time) {
         self.databases.retain(|dbrp, _| wanted.contains_key(dbrp));
         for (dbrp, measurements) in wanted {
             let servers = self.servers_of(&dbrp);
@@ -166,7 +184,9 @@ impl Sources {
                 last_stored: None,
                 probing: Probing::default(),
                 polling: None,
+                checking: Checking::default(),
             });
+            database.checking.ledger.set_wanted(now, &measurements);
             database.measurements = measurements;
             database.servers = servers;
         }
@@ -188,22 +208,14 @@ impl Sources {
         self.outputs.push_back(Output::Notice(notice));
     }
 
-    /// Records a write. `measurements` covers all of its lines, and `points` are those that tasks
-    /// want.
-    pub fn handle_write(
-        &mut self,
-        now: Now,
-        dbrp: &Dbrp,
-        kind: WriteKind,
-        measurements: &[Measurement],
-        points: &[Arc<Point>],
-    ) {
+    /// Records a write. Its points are those that tasks want.
+    pub fn handle_write(&mut self, now: Now, dbrp: &Dbrp, kind: WriteKind, write: &Selection) {
         if kind != WriteKind::Local {
-            self.newest.note(dbrp, measurements, now.wall);
+            self.newest.note(dbrp, &write.measurements, now.wall);
         }
-        if let Some(polling) = self.polling_mut(dbrp) {
-            polling.note_pushed(now.wall, points);
-        }
+        let origin =
+            if write.uses_default_time { Origin::PushedWithoutTimes } else { Origin::Pushed };
+        self.record(now.wall, dbrp, origin, &write.points);
     }
 
     /// Counts the points of a write by measurement. `is_wanted` is true if a task reads the

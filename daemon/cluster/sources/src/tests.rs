@@ -1,6 +1,9 @@
-//! Which results of requests count as an outage, and for whom. The simulator and [`table`] cover
-//! probes and polls.
+//! Which results of requests count as an outage, and for whom. The simulator, [`table`] and
+//! [`missed_points`] cover probes, polls and checks.
 
+mod influxdb;
+mod missed_points;
+mod standalone;
 mod table;
 
 use std::time::Duration;
@@ -121,7 +124,7 @@ fn a_new_measurement_has_time_to_be_listed_before_its_database_counts_as_not_sto
             policy,
             wanted,
         );
-        sources.handle_write(now, &dbrp("d"), WriteKind::Cluster, &written.measurements, &[]);
+        sources.handle_write(now, &dbrp("d"), WriteKind::Cluster, &written);
         sources.tick(now, [(dbrp("d"), [None].into())].into(), &mut log);
         while let Some(output) = sources.poll_output() {
             if let Output::Survey { server, .. } = output {

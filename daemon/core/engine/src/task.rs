@@ -19,6 +19,7 @@ mod last_values;
 mod lookback;
 mod outage;
 mod outline;
+mod recovered;
 mod settings;
 mod shedding;
 mod snapshot;

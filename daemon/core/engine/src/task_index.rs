@@ -213,6 +213,20 @@ impl Matches {
         self.by_measurement.get(measurement).into_iter().chain([&self.any])
     }
 
+    /// The series of a measurement that tasks want, as in [`model::Extent::series`].
+    pub fn wanted_series(&self, measurement: &Str) -> Vec<Tags> {
+        if self.measurement(measurement).is_some() {
+            return Vec::new();
+        }
+        let by_tags = self.tasks(measurement).flat_map(|tasks| &tasks.by_tag);
+        let pairs =
+            by_tags.flat_map(|by_tag| by_tag.by_value.keys().map(|value| (&by_tag.tag, value)));
+        let pairs: BTreeSet<_> = pairs.collect();
+        let tags =
+            |(tag, value): (&Str, &Str)| Tags::from_unsorted(vec![(tag.clone(), value.clone())]);
+        pairs.into_iter().map(tags).collect()
+    }
+
     /// Distributes the points to tasks, in order of key. Tasks that get the same points share a
     /// slice.
     pub fn share(&self, points: Vec<Arc<Point>>) -> Vec<(TaskKey, Arc<[Arc<Point>]>)> {

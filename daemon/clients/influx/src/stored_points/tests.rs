@@ -134,6 +134,29 @@ async fn series_that_differ_only_in_invalid_bytes_are_one() {
 }
 
 #[tokio::test]
+async fn the_counts_of_a_series_are_summed_over_its_rows() {
+    let client = serve_series(|_| {
+        let series = |host: &str, counts: [Option<u64>; 2]| {
+            json!({
+                "name": "m", "tags": {"host": host, "unused": ""},
+                "columns": ["time", "count_v", "count_w"], "values": [[7, counts[0], counts[1]]],
+            })
+        };
+        json!([
+            series("a", [Some(2), Some(0)]),
+            series("b", [None, Some(1)]),
+            series("a", [Some(3), None])
+        ])
+    });
+    let extent = Extent { times: &TIMES, series: &[], only_latest: false };
+    let counts = measurement().count_values_by_series(&client.await, extent, &[], 9).await;
+    let expected = [("a", "v", 5), ("b", "w", 1)].map(|(host, field, count)| {
+        (Tags::from_unsorted(vec![("host".into(), host.into())]), [(field.into(), count)].into())
+    });
+    assert_eq!(counts, Ok(expected.into()));
+}
+
+#[tokio::test]
 async fn probes_and_counts_see_measurements_whose_types_conflict() {
     // As in InfluxDB, the first type hides the measurements with another one.
     let client = serve_series(|form| {

@@ -126,7 +126,8 @@ impl Replica {
             match polled {
                 Polled::Discarded => false,
                 Polled::Earlier => self.state.lacks(series, point.time) == Some(true),
-                Polled::Current => {
+                Polled::Behind => !self.state.task.seen.has_had(series, point.time),
+                Polled::Current | Polled::Ahead => {
                     self.state.task.seen.lacks(series, point.time) != Some(false)
                         && !self.is_backlog_from_before_start(point.time)
                 }

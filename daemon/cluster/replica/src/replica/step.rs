@@ -239,6 +239,10 @@ impl Replica {
         if self.push_awaits_poll(now) {
             return false;
         }
+        if write.is_recovered {
+            self.take_recovered(now, limit, world);
+            return true;
+        }
 
         let now = self.clock;
         let rest = self.inbox.rest();

@@ -19,14 +19,21 @@ pub struct Logged {
     pub(crate) kind: WriteKind,
     /// InfluxDB has its points, too.
     pub(crate) is_stored: bool,
-    /// Set if this member has read its points from InfluxDB.
+    /// Set if this member has polled its points.
     pub polled: Option<Polled>,
+    /// A check against InfluxDB has found its points missing.
+    pub(crate) is_recovered: bool,
 }
 
 impl Logged {
     /// True if it is meant for all members.
     pub(crate) fn is_shared(self) -> bool {
         self.kind != WriteKind::Local
+    }
+
+    /// True if this member has read its points from InfluxDB.
+    pub(crate) fn was_read(self) -> bool {
+        self.polled.is_some() || self.is_recovered
     }
 }
 
@@ -57,19 +64,21 @@ impl OwnWrites {
         )
     }
 
-    pub(super) fn add_polled(
+    /// Adds points that were read from InfluxDB: by a poll, or else by a check.
+    pub(super) fn add_read(
         &mut self,
         now: Instant,
         database: usize,
         fingerprint: u64,
-        polled: Polled,
+        polled: Option<Polled>,
     ) -> Logged {
         let write = Logged {
             fingerprint,
             arrived: now,
             kind: WriteKind::Local,
             is_stored: true,
-            polled: Some(polled),
+            polled,
+            is_recovered: polled.is_none(),
             ..Logged::default()
         };
         self.push(database, write)

@@ -16,7 +16,12 @@ pub enum Polled {
     /// The points were stored before polling began. They only continue the series that a task
     /// knows, so that a new task sends nothing about the past.
     Earlier,
+    /// The points are far behind the newest ones of their series, as after a clock was set back.
+    /// No other poll has returned them.
+    Behind,
     Current,
+    /// The times of the points are still in the future.
+    Ahead,
     /// Polling has stopped since the points were read, so tasks skip them.
     Discarded,
 }
@@ -122,15 +127,11 @@ impl WriteLog {
 
     /// Logs a part of a poll. Its points, and the parts of one kind, must be in order of time.
     pub fn add_polled(&mut self, now: Instant, dbrp: &Dbrp, mut polled: Polled) -> Logged {
-        self.expire(now);
-        let index = self.index_of(dbrp);
         match self.polled.get_mut(dbrp) {
             Some(polling) => polling.last_points = Some(now),
             None => polled = Polled::Discarded,
         }
-        // No other member has this write, so any unique fingerprint will do.
-        let fingerprint = super::fingerprint(dbrp, self.last().log ^ self.last().number, &[]);
-        self.own.add_polled(now, index, fingerprint, polled)
+        self.add_read(now, dbrp, Some(polled))
     }
 
     /// Lets the clocks of tasks run up to the start of a poll. They also pass one that has failed,

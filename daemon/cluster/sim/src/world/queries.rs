@@ -11,7 +11,7 @@ use engine::{Answer, Token};
 use futures::FutureExt as _;
 use member::Input;
 use model::{Point, Str};
-use replica::{Points, Polled, Read, Slice};
+use replica::{Logged, Points, Polled, Read, Slice};
 use sources::{Output, Poll, PollError, PollLimits, Reply, Sources, SurveyError, Wanted};
 
 use super::World;
@@ -102,6 +102,12 @@ impl World {
                     let fails_alone = self.machines[n].runner.sources.fails_alone();
                     self.input(n, Input::InfluxDbFailsHere(fails_alone));
                 }
+                Output::Recover { points, .. } => {
+                    let write = self.machines[n].runner.log.add_recovered(now.into(), &DBRP);
+                    self.distribute_read(n, write, &points);
+                    self.decided.add("recovered", 1);
+                    self.run_tasks(n);
+                }
                 request => self.later(n, self.query_time(n), Job::Request(request.into())),
             }
         }
@@ -146,11 +152,23 @@ impl World {
                     self.observed.beats.note_failed_poll(self.now);
                 }
                 let runner = &mut self.machines[n].runner;
-                runner.sources.handle_poll(now, poll.end(result, |_, _| true), &mut runner.log);
+                runner.sources.handle_poll(now, poll.end(result), &mut runner.log);
                 self.decided.add("polled", 1);
                 self.run_tasks(n);
             }
-            Output::CheckTasks | Output::TellMember | Output::Notice(_) => {
+            Output::Check(mut check) => {
+                if let Err(error) = access {
+                    check.fail(PollError::Query(error.to_string()));
+                }
+                while let Some(answer) = at_once(check.next_answer(&self.influxdb)) {
+                    runner.sources.handle_counted(&mut check, answer);
+                }
+                runner.sources.handle_check(now.into(), *check);
+            }
+            Output::Recover { .. }
+            | Output::CheckTasks
+            | Output::TellMember
+            | Output::Notice(_) => {
                 unreachable!("these are no requests")
             }
         }
@@ -161,25 +179,31 @@ impl World {
         let now = self.moment(n);
         poll.note_database();
         while let Some(found) = at_once(poll.next_part(&self.influxdb))? {
-            let machine = &mut self.machines[n];
-            let Some(found) = machine.runner.sources.handle_found(now.wall, poll, found) else {
-                break;
-            };
-            note_late_beats(&mut self.observed.beats, self.now, &found.current);
-            let parts = [(Polled::Earlier, found.earlier), (Polled::Current, found.current)];
-            for (kind, points) in parts.into_iter().filter(|(_, points)| !points.is_empty()) {
-                let write = machine.runner.log.add_polled(now.into(), &DBRP, kind);
-                for task in machine.runner.tasks.values_mut() {
-                    let Some(points) = task.share(&points) else { continue };
-                    if machine.inflow == Inflow::Dropped {
-                        task.replica.handle_dropped(now.into(), &machine.runner.log);
-                    } else {
-                        task.replica.handle_points(Points { write, points, bytes: 0 });
-                    }
+            let sources = &mut self.machines[n].runner.sources;
+            let Some(writes) = sources.handle_found(now.wall, poll, found) else { break };
+            for (kind, points) in writes {
+                if kind != Polled::Earlier {
+                    note_late_beats(&mut self.observed.beats, self.now, &points);
                 }
+                let write = self.machines[n].runner.log.add_polled(now.into(), &DBRP, kind);
+                self.distribute_read(n, write, &points);
             }
         }
         Ok(())
+    }
+
+    /// Passes points that were polled or recovered to the tasks.
+    fn distribute_read(&mut self, n: usize, write: Logged, points: &[Arc<Point>]) {
+        let now = self.moment(n);
+        let machine = &mut self.machines[n];
+        for task in machine.runner.tasks.values_mut() {
+            let Some(points) = task.share(points) else { continue };
+            if machine.inflow == Inflow::Dropped {
+                task.replica.handle_dropped(now.into(), &machine.runner.log);
+            } else {
+                task.replica.handle_points(Points { write, points, bytes: 0 });
+            }
+        }
     }
 
     /// Sends the query of a batch task.

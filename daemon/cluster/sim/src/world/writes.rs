@@ -5,7 +5,7 @@
 use std::time::Duration;
 
 use member::{Input, Now};
-use model::line_protocol::{self, Precision, Selection};
+use model::line_protocol::{self, Precision};
 use model::{Dbrp, Str};
 use replica::{COMPARE_INTERVAL, Instant, Points};
 use rpc::{LogPage, Request};
@@ -118,7 +118,7 @@ impl World {
 /// Tells the sources of a process about a write.
 fn note_write(runner: &mut Runner, now: Now, write: &Write) {
     let Dbrp { db: database, rp: policy } = &*DBRP;
-    let Selection { measurements, points, .. } = line_protocol::select(
+    let selection = line_protocol::select(
         write.batch.body().as_bytes(),
         now.wall,
         Precision::default(),
@@ -127,7 +127,8 @@ fn note_write(runner: &mut Runner, now: Now, write: &Write) {
         policy,
         &|_: &Str| true,
     );
-    runner.sources.handle_write(now, &DBRP, write.kind, &measurements, &points);
-    let counts = measurements.iter().map(|measurement| (&measurement.name, measurement.lines));
+    runner.sources.handle_write(now, &DBRP, write.kind, &selection);
+    let counts =
+        selection.measurements.iter().map(|measurement| (&measurement.name, measurement.lines));
     runner.sources.count_write(now.into(), &DBRP, !runner.tasks.is_empty(), counts);
 }

@@ -1,30 +1,32 @@
 //! The queries that poll one measurement, or all those that no task names.
 //!
-//! InfluxDB cannot tell which points were stored last, so there are three kinds:
-//! - The *window* has the recent points of all series.
+//! InfluxDB cannot tell which points were stored last, so there are several kinds:
+//! - The *window* has the recent and the future points of all series.
 //! - A series is *overdue* if its last point is older than that. It is read from its own last point.
 //!   A new series is overdue, too, because it may have begun with a backlog.
-//! - Once a minute, a *sweep* asks for the last point of each series before the window. It finds the
-//!   overdue series that are new, or that have points again after a silence.
+//! - A series that has just missed a report is read from further back, in case its clock was set
+//!   back.
+//! - Checks find the overdue series that are new, or that have points again after a silence. For
+//!   the time that they don't cover, a *sweep* asks for the last point of each series.
+
+mod series;
 
 use std::collections::BTreeSet;
 use std::ops::Range;
 use std::slice;
 use std::sync::Arc;
 
-use engine::{READ_OVERLAP, RecentTimes, SeriesKey, USUAL_AGE};
-use model::{Duration, Extent, Point, Str, Tags, Time};
+use engine::{READ_OVERLAP, SeriesKey, USUAL_AGE};
+use model::{Duration, Extent, Point, Str, Time};
 use rustc_hash::{FxHashMap, FxHashSet};
 
-use super::{Counts, Found, Interruption, POLL_INTERVAL, PollError, PollLimits, Pushes, Store};
+use self::series::Series;
+use super::{Counts, Found, Interruption, POLL_INTERVAL, PollError, PollLimits, Store};
 
 const SWEEP_INTERVAL: Duration = Duration::from_secs(60);
 /// A sweep goes back this far from the window, because InfluxDB 3 scans all points in between. Once
 /// in this time, it goes back by all of [`PollLimits::catch_up`].
 const SWEEP_DEPTH: Duration = Duration::from_secs(900);
-/// An overdue series is read at each poll for this long after it had new points. That includes a
-/// writer that flushes once a minute.
-const ACTIVE: Duration = Duration::from_secs(90);
 /// One query reads at most this many overdue series, whose last points are at most so far apart.
 const BATCH_SERIES: usize = 1_000;
 const BATCH_SPREAD: Duration = Duration::from_secs(60);
@@ -32,8 +34,14 @@ const BATCH_SPREAD: Duration = Duration::from_secs(60);
 const FEW_SERIES: usize = 100;
 /// Bounds the product of the number of series and the time by which the first poll goes back.
 const FIRST_POLL_BUDGET: Duration = Duration::from_secs(100_000);
-/// A series counts as pushed if its pushed points are at most this far behind the stored ones.
-const MAX_PUSH_LAG: Duration = Duration::from_secs(60);
+/// A poll reads this far into the future. Tasks don't record the times of points that are ten
+/// minutes ahead of their clock, which stands at the previous poll.
+const MAX_AHEAD: Duration = Duration::from_secs(540);
+/// A poll reads at most this many points of series whose clocks may have been set back, and as many
+/// of backlogs that are older than [`PollLimits::catch_up`].
+const MAX_EXTRA_POINTS: usize = 20_000;
+/// The backlog of a series that comes back is read from at most this long ago.
+const MAX_BACKLOG: Duration = Duration::from_secs(24 * 3_600);
 
 pub(super) struct Measurement {
     /// The measurements to query, as far as InfluxDB has them.
@@ -44,56 +52,15 @@ pub(super) struct Measurement {
     /// The start of the last poll that has returned points of these measurements.
     last_poll: Option<Time>,
     series: FxHashMap<SeriesKey, Series>,
+    /// The last point of each series that has none within [`PollLimits::catch_up`].
+    silent: FxHashMap<SeriesKey, Time>,
+    /// A series that is in neither list has had no points since this time.
+    listed_from: Time,
     last_sweep: Time,
+    /// Sweeps end at this time. See [`super::Cursor::follow_checks`].
+    pub(super) checked_from: Time,
     /// The out-of-order points of the last poll. [`Series::resume`] would not repeat them.
     repeats: Vec<Arc<Point>>,
-}
-
-struct Series {
-    measurement: Str,
-    tags: Tags,
-    /// The times of the points that were found.
-    times: RecentTimes,
-    /// The next poll returns all points after this time, which is at most the newest of `times`.
-    resume: Time,
-    /// The points up to this time were stored before polling began.
-    earlier_until: Time,
-    /// The number of fields in the newest point.
-    fields: usize,
-    /// When there was last a sign of points that have to be read.
-    active_at: Time,
-    /// When new points were last found, and how long after the previous ones.
-    found: Option<(Time, Duration)>,
-    /// The time of the newest point that was pushed.
-    pushed: Option<Time>,
-}
-
-impl Series {
-    /// A series of which no point after `resume` has been found.
-    fn new(point: &Point, resume: Time, now: Time) -> Self {
-        Self {
-            measurement: point.name.clone(),
-            tags: point.tags.clone(),
-            times: RecentTimes::new(resume),
-            resume,
-            earlier_until: resume,
-            fields: point.fields.len(),
-            active_at: now,
-            found: None,
-            pushed: None,
-        }
-    }
-
-    fn is_active(&self, now: Time) -> bool {
-        now.since(self.active_at) <= ACTIVE
-    }
-
-    /// True if a writer has pushed the points of earlier polls. Those of the last one may still be
-    /// in its buffer.
-    fn is_pushed(&self) -> bool {
-        let is_new = self.resume <= self.earlier_until;
-        is_new || self.pushed.is_some_and(|pushed| self.resume <= pushed.plus(MAX_PUSH_LAG))
-    }
 }
 
 impl Measurement {
@@ -105,7 +72,10 @@ impl Measurement {
             unread_since: Some(since),
             last_poll: None,
             series: FxHashMap::default(),
+            silent: FxHashMap::default(),
+            listed_from: since,
             last_sweep: since,
+            checked_from: Time(i64::MAX),
             repeats: Vec::new(),
         }
     }
@@ -115,6 +85,7 @@ impl Measurement {
         Self {
             names: self.names.extract_if(.., |known| known == name).collect(),
             series: self.series.extract_if(|_, series| series.measurement == *name).collect(),
+            silent: self.silent.clone(),
             repeats: Vec::new(),
             ..*self
         }
@@ -132,12 +103,24 @@ impl Measurement {
     ) -> Result<(), Interruption> {
         let latest = self.read_latest(store, self.oldest(now)..now).await?;
 
+        // The backlog of a silent series is no reason to fail, or to scan a day of a large fleet.
+        self.listed_from = self.oldest(now);
+        let last_day = now.minus(MAX_BACKLOG)..self.oldest(now);
+        if latest.len() <= BATCH_SERIES
+            && let Ok(silent) = self.read_latest(store, last_day.clone()).await
+        {
+            self.silent =
+                silent.iter().map(|point| (SeriesKey::from_point(point), point.time)).collect();
+            self.listed_from = last_day.start;
+        }
+
         let share = Duration(FIRST_POLL_BUDGET.0 / (latest.len() as i64 + 1));
-        let overlap = share.clamp(USUAL_AGE, READ_OVERLAP);
+        let overlap = Duration(share.clamp(USUAL_AGE, READ_OVERLAP).0 + self.limits.overlap.0);
         for point in latest {
             let resume = point.time.minus(now.since(since)).minus(overlap);
             let earlier_until = point.time.min(since.minus(USUAL_AGE));
             let series = Series { earlier_until, ..Series::new(&point, resume, now) };
+            self.silent.remove(&SeriesKey::from_point(&point));
             self.series.insert(SeriesKey::from_point(&point), series);
         }
         self.unread_since = None;
@@ -155,16 +138,49 @@ impl Measurement {
         let end = after(self.usual_start(now));
         let start = if is_due(SWEEP_DEPTH) { oldest } else { oldest.max(end.minus(SWEEP_DEPTH)) };
 
-        self.series.retain(|_, series| oldest <= series.times.newest());
-        for point in self.read_latest(store, after(start)..end).await? {
-            let new = || Series::new(&point, oldest, now);
-            let series = self.series.entry(SeriesKey::from_point(&point)).or_insert_with(new);
-            if series.times.newest() < point.time {
-                series.active_at = now;
-            }
+        self.forget_silent(now);
+        for point in self.read_latest(store, after(start)..end.min(self.checked_from)).await? {
+            self.note_stored(&point, now);
         }
         self.last_sweep = now;
         Ok(())
+    }
+
+    /// Keeps only the time of the last point for the series that have long been silent.
+    fn forget_silent(&mut self, now: Time) {
+        let oldest = self.oldest(now);
+        let silent =
+            self.series.extract_if(|_, series| series.newest < oldest && !series.is_active(now));
+        self.silent.extend(silent.map(|(key, series)| (key, series.newest)));
+        self.silent.retain(|_, last| now.since(*last) < MAX_BACKLOG);
+
+        // Series only seem silent if polls have been failing.
+        if self.silent.len() > self.limits.points || self.last_poll < Some(oldest) {
+            self.silent = FxHashMap::default();
+            self.listed_from = oldest;
+        }
+    }
+
+    /// Notes a point from before the window. Its series is overdue unless the point is known.
+    pub(super) fn note_stored(&mut self, point: &Point, now: Time) {
+        if self.unread_since.is_none() {
+            let series = self.series_of(point, now);
+            if series.newest < point.time {
+                series.active_at = now;
+            }
+        }
+    }
+
+    fn series_of(&mut self, point: &Point, now: Time) -> &mut Series {
+        let oldest = self.oldest(now);
+        // Where series come and go all the time, the new ones are not worth a query over a day.
+        let is_stable = self.series.len() + self.silent.len() <= FEW_SERIES;
+        let key = SeriesKey::from_point(point);
+        self.series.entry(key).or_insert_with(|| {
+            let last = self.silent.remove(&key).or(is_stable.then_some(self.listed_from));
+            let last = last.map_or(oldest, |last| last.max(now.minus(MAX_BACKLOG)).min(oldest));
+            Series { has_backlog: last < oldest, ..Series::new(point, last, now) }
+        })
     }
 
     async fn read_latest(
@@ -197,50 +213,91 @@ impl Measurement {
             return Err(Counts::default().with(names).blame_largest());
         }
 
+        let until = if until == now { now.plus(MAX_AHEAD) } else { until };
         let start = self.window_start(now);
         let extent = Extent { times: &(after(start)..until), series: &[], only_latest: false };
         let mut points = query(store, &self.names, extent, room).await?;
 
         // These series get queries of their own, whose points replace those from the window.
-        let mut separate = self.note_window(&points, now);
-        let overdue = self.series.iter().filter(|(_, series)| {
-            series.is_active(now) && series.resume.max(self.oldest(now)) < start
+        let incomplete = self.note_window(&points, now);
+        let overdue = self.series.iter().filter(|(key, series)| {
+            let is_overdue = series.is_active(now) && series.resume.max(self.oldest(now)) < start;
+            is_overdue || incomplete.contains(key)
         });
-        separate.extend(overdue.map(|(key, _)| *key));
+        let mut separate: FxHashMap<_, _> =
+            overdue.map(|(key, series)| (*key, series.resume.min(start))).collect();
+        separate.extend(self.set_back(now, room));
         points.retain(|point| {
-            !separate.contains(&SeriesKey::from_point(point)) && self.is_due(point)
+            !separate.contains_key(&SeriesKey::from_point(point)) && self.is_due(point)
         });
 
-        for batch in self.batches(separate, now) {
-            let series = || batch.iter().map(|key| &self.series[key]);
-            let start = series().map(|series| series.resume).fold(start, Time::min);
-            let times = after(start.max(self.oldest(now)))..until;
-            let tags: Vec<_> = series().map(|series| series.tags.clone()).collect();
-            let wanted: BTreeSet<_> = series().map(|series| &series.measurement).collect();
-            let names: Vec<_> =
-                self.names.iter().filter(|name| wanted.contains(name)).cloned().collect();
-
-            let extent = Extent { times: &times, series: &tags, only_latest: false };
-            let mut found = query(store, &names, extent, room - points.len()).await?;
-            // The query also returns the series that have further tags.
-            let keys: FxHashSet<_> = batch.iter().collect();
-            found
-                .retain(|point| keys.contains(&SeriesKey::from_point(point)) && self.is_due(point));
-            points.append(&mut found);
+        for (start, batch) in batches(separate, self.oldest(now)) {
+            let times = after(start)..until;
+            points.extend(self.read_series(store, &batch, times, room - points.len()).await?);
         }
+        let backlogs = self.read_backlogs(store, now, room - points.len()).await;
+        points.splice(..0, backlogs);
+
+        // A point that is only just ahead waits for the next poll, and then counts at its own time.
+        let far_ahead = points.iter().filter(|point| point.time >= now.plus(POLL_INTERVAL));
+        let fast: FxHashSet<_> = far_ahead.map(|point| SeriesKey::from_point(point)).collect();
+        points.retain(|point| point.time < now || fast.contains(&SeriesKey::from_point(point)));
         Ok(points)
+    }
+
+    /// Reads the points of some series that [are due](Measurement::is_due).
+    async fn read_series(
+        &self,
+        store: &impl Store,
+        keys: &[SeriesKey],
+        times: Range<Time>,
+        room: usize,
+    ) -> Result<Vec<Arc<Point>>, Interruption> {
+        let series = || keys.iter().map(|key| &self.series[key]);
+        let tags: Vec<_> = series().map(|series| series.tags.clone()).collect();
+        let wanted: BTreeSet<_> = series().map(|series| &series.measurement).collect();
+        let names: Vec<_> =
+            self.names.iter().filter(|name| wanted.contains(name)).cloned().collect();
+
+        let extent = Extent { times: &times, series: &tags, only_latest: false };
+        let mut found = query(store, &names, extent, room).await?;
+        // The query also returns the series that have further tags.
+        let keys: FxHashSet<_> = keys.iter().collect();
+        found.retain(|point| keys.contains(&SeriesKey::from_point(point)) && self.is_due(point));
+        Ok(found)
+    }
+
+    /// Reads the old points of the series that have come back. If they can't be read or are too
+    /// many, as in an import, they are left out.
+    async fn read_backlogs(&self, store: &impl Store, now: Time, room: usize) -> Vec<Arc<Point>> {
+        let returning = self.series.iter().filter(|(_, series)| series.has_backlog);
+        let (keys, starts): (Vec<_>, Vec<_>) =
+            returning.take(BATCH_SERIES).map(|(key, series)| (*key, series.known_from)).unzip();
+        let Some(start) = starts.into_iter().min() else { return Vec::new() };
+        let times = after(start)..after(self.oldest(now));
+        self.read_series(store, &keys, times, room.min(MAX_EXTRA_POINTS)).await.unwrap_or_default()
+    }
+
+    /// The series whose clocks may have been set back, each with the time after which to read it.
+    fn set_back(&self, now: Time, room: usize) -> Vec<(SeriesKey, Time)> {
+        let mut all: Vec<_> =
+            self.series.iter().filter(|(_, series)| series.may_be_set_back(now)).collect();
+        all.sort_by_key(|(_, series)| !series.is_set_back);
+        let mut room = MAX_EXTRA_POINTS.min(room / 4);
+        let fitting = all.into_iter().map_while(|(key, series)| {
+            room = room.checked_sub(series.known_points() + 1)?;
+            Some((*key, series.known_from))
+        });
+        fitting.collect()
     }
 
     /// Notes the series in the window. Returns those with a point that has fewer fields than the
     /// last one: a query may see only a part of a point that is being written.
     fn note_window(&mut self, points: &[Arc<Point>], now: Time) -> FxHashSet<SeriesKey> {
-        let oldest = self.oldest(now);
-        let span = self.known_span();
         let mut incomplete = FxHashSet::default();
         for point in points {
-            let new = || Series::new(point, oldest, now);
-            let series = self.series.entry(SeriesKey::from_point(point)).or_insert_with(new);
-            if series.times.lacks(point.time, span) {
+            let series = self.series_of(point, now);
+            if series.lacks(point.time) {
                 series.active_at = now;
                 if point.fields.len() < series.fields {
                     incomplete.insert(SeriesKey::from_point(point));
@@ -248,16 +305,6 @@ impl Measurement {
             }
         }
         incomplete
-    }
-
-    /// Divides series into queries.
-    fn batches(&self, keys: FxHashSet<SeriesKey>, now: Time) -> Vec<Vec<SeriesKey>> {
-        let resume = |key: &SeriesKey| self.series[key].resume.max(self.oldest(now));
-        let mut keys = Vec::from_iter(keys);
-        keys.sort_by_key(resume);
-        let period = |key: &SeriesKey| resume(key).truncate(BATCH_SPREAD);
-        let periods = keys.chunk_by(|a, b| period(a) == period(b));
-        periods.flat_map(|keys| keys.chunks(BATCH_SERIES)).map(<[_]>::to_vec).collect()
     }
 
     /// Moves the series past the points that were read, and adds those to `found`. If
@@ -270,84 +317,71 @@ impl Measurement {
         is_repeated: bool,
         found: &mut Found,
     ) {
+        let overlap = self.limits.overlap;
+        // How far back from the newest point of a series the next window can reach.
+        let reach = Duration(overlap.0 + POLL_INTERVAL.0);
         for series in self.series.values_mut() {
-            series.resume = series.times.newest();
+            series.resume = series.newest;
+            series.has_backlog = false;
         }
         found.current.append(&mut self.repeats);
 
-        let span = self.known_span();
         // A recent point that the previous poll did not find has been stored since.
         let recent_from = self.last_poll.replace(now).filter(|last| *last < now);
-        let recent_from = recent_from.map_or(now, |last| last.minus(self.limits.overlap));
+        let recent_from = recent_from.map_or(now, |last| last.minus(overlap));
         for point in points {
             let series =
                 self.series.get_mut(&SeriesKey::from_point(&point)).expect("`read` has added it");
-            let is_new = series.times.lacks(point.time, span);
-            let is_out_of_order = is_new && point.time < series.times.newest();
+            let is_new = series.lacks(point.time);
+            let is_out_of_order = is_new && point.time < series.newest;
+            let is_behind = is_out_of_order && series.newest.since(point.time) > reach;
             if is_new {
-                series.times.insert(point.time, span);
-                series.fields = point.fields.len();
-                series.active_at = now;
+                series.add(&point, now);
+                series.is_set_back = is_out_of_order && now.since(point.time) > overlap;
             }
             if !is_repeated {
-                series.resume = series.times.newest();
+                series.resume = series.newest;
             }
-            if point.time <= series.earlier_until && !(is_new && recent_from <= point.time) {
+            let is_news = is_behind || (is_new && recent_from <= point.time);
+            if point.time <= series.earlier_until && !is_news {
                 found.earlier.push(point);
                 continue;
             }
 
-            if is_out_of_order && is_repeated {
-                self.repeats.push(point.clone());
-            }
             if is_new {
-                series.found = match series.found {
-                    None => Some((now, Duration(0))),
-                    Some((last, _)) if last != now => Some((now, now.since(last))),
-                    same_poll => same_poll,
-                };
+                series.note_report(now);
                 let (count, newest) = found.new.entry(point.name.clone()).or_default();
                 *count += 1;
-                *newest = point.time.max(*newest);
+                *newest = point.time.min(now).max(*newest);
             }
-            found.current.push(point);
-        }
-    }
-
-    #[expect(clippy::iter_over_hash_type, reason = "the order does not matter")]
-    pub(super) fn note_pushes(&mut self, pushes: &Pushes) {
-        for (key, push) in pushes {
-            if let Some(series) = self.series.get_mut(key) {
-                series.pushed = series.pushed.max(Some(push.newest));
+            if is_behind {
+                found.behind.push(point);
+            } else if point.time >= now {
+                found.ahead.push(point);
+            } else {
+                self.repeats.extend((is_out_of_order && is_repeated).then(|| point.clone()));
+                found.current.push(point);
             }
         }
-    }
-
-    /// See [`super::Cursor::unpushed_due`].
-    pub(super) fn unpushed_due(&self, is_wanted: impl Fn(&Str, &Tags) -> bool) -> Option<Time> {
-        let unpushed = self.series.values().filter(|series| !series.is_pushed());
-        let wanted = unpushed.filter(|series| is_wanted(&series.measurement, &series.tags));
-        wanted.filter_map(|series| series.found).map(|(at, pause)| at.plus(pause)).max()
+        for series in self.series.values_mut() {
+            series.forget_old(now, reach);
+        }
     }
 
     /// True if a point is new, or has to be returned once more.
     fn is_due(&self, point: &Point) -> bool {
         let series = &self.series[&SeriesKey::from_point(point)];
-        series.resume < point.time || series.times.lacks(point.time, self.known_span())
-    }
-
-    /// How far back from the newest point of a series the next window can reach.
-    fn known_span(&self) -> Duration {
-        Duration(self.limits.overlap.0 + POLL_INTERVAL.0)
+        series.resume < point.time || series.lacks(point.time)
     }
 
     fn oldest(&self, now: Time) -> Time {
         now.minus(self.limits.catch_up)
     }
 
-    /// The time of the newest point that was found.
+    /// The time of the newest point that was found, but not later than the last poll.
     pub(super) fn newest(&self) -> Option<Time> {
-        self.series.values().map(|series| series.times.newest()).max()
+        let newest = self.series.values().map(|series| series.newest).max()?;
+        Some(self.last_poll.map_or(newest, |last| last.min(newest)))
     }
 
     /// The time after which the window begins while most series are up to date.
@@ -369,6 +403,19 @@ impl Measurement {
         let (_, median, _) = starts.select_nth_unstable(middle);
         (*median).clamp(self.oldest(now), usual)
     }
+}
+
+/// Divides series into queries. Each series and each query has the time after which it begins.
+fn batches(starts: FxHashMap<SeriesKey, Time>, oldest: Time) -> Vec<(Time, Vec<SeriesKey>)> {
+    let mut all: Vec<_> = starts.into_iter().map(|(key, start)| (start.max(oldest), key)).collect();
+    all.sort_by_key(|(start, _)| *start);
+    let periods =
+        all.chunk_by(|(a, _), (b, _)| a.truncate(BATCH_SPREAD) == b.truncate(BATCH_SPREAD));
+    let batch = |entries: &[(Time, SeriesKey)]| {
+        let (start, _) = entries[0];
+        (start, entries.iter().map(|(_, key)| *key).collect())
+    };
+    periods.flat_map(|entries| entries.chunks(BATCH_SERIES)).map(batch).collect()
 }
 
 /// Reads some measurements together. If that fails, it reads them one by one to find the cause.

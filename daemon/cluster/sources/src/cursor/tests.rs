@@ -148,7 +148,10 @@ impl Lab {
     fn run(&mut self, seconds: Range<i64>) {
         for second in seconds.step_by(10) {
             let parts = self.poll(second).expect("it fits");
-            let points: Vec<_> = parts.into_iter().flat_map(|part| part.current).collect();
+            let points: Vec<_> = parts
+                .into_iter()
+                .flat_map(|part| [part.behind, part.current, part.ahead].concat())
+                .collect();
             for point in points {
                 let taken = self.taken.entry(host(&point)).or_default();
                 taken.entry(point.time).or_insert((second, point));
@@ -179,7 +182,7 @@ fn each_point_of_an_uneven_writer_is_found() {
     let cases: [Case; 9] = [
         ("a slow clock", 3, -200..2000, |time| time + 301, 60),
         ("a very slow clock", 3, -2000..0, |time| time + 2101, 900),
-        ("a fast clock", 3, 100..2000, |time| time - 45, 55),
+        ("a fast clock", 3, 100..2000, |time| time - 45, 10),
         ("a flush every 60 s", 3, 0..2000, |time| time / 60 * 60 + 61, 10),
         (
             "a backlog in one write",
@@ -239,7 +242,7 @@ fn a_point_that_is_stored_after_the_first_poll_is_current_even_if_its_time_is_ea
 }
 
 #[test]
-fn new_series_are_read_from_their_first_points_with_one_more_query() {
+fn new_series_are_read_from_their_first_points_with_shared_queries() {
     let mut lab = Lab::new(3, LIMITS);
     for n in 0..500 {
         lab.add_points(&format!("new{n}"), [30, 100, 198].into_iter(), |_| 199);
@@ -247,7 +250,7 @@ fn new_series_are_read_from_their_first_points_with_one_more_query() {
     lab.run(0..200);
     lab.store.queries.store(0, Relaxed);
     lab.run(200..210);
-    assert_eq!(lab.store.queries.load(Relaxed), 2);
+    assert_eq!(lab.store.queries.load(Relaxed), 3, "the window, the last hour and the last day");
     lab.run(210..2500);
     assert!(lab.longest_delay("a backlog that ends with a fresh point") <= 10);
 }
@@ -368,29 +371,4 @@ fn a_point_that_is_being_written_is_read_again() {
     *lab.store.torn.lock().expect("no test panics with the lock") = Some(at(100));
     lab.run(0..2500);
     assert!(lab.longest_delay("a torn point") <= 10);
-}
-
-#[test]
-fn polls_are_needed_until_all_wanted_series_are_pushed() {
-    // The time of the last pushed point of each host, and when an unpushed one is due.
-    let cases = [
-        ([None, None], Some(300)),
-        ([Some(280), None], Some(300)),
-        ([Some(280), Some(100)], Some(300)),
-        ([Some(280), Some(270)], Some(60)),
-    ];
-    for (pushed, due) in cases {
-        let mut lab = Lab::new(2, LIMITS);
-        lab.add("dead", 0..50, |time| time + 1);
-        lab.add("unwanted", 0..300, |time| time + 1);
-        lab.run(0..300);
-        let push = |(host, newest): (&str, Option<i64>)| {
-            let push = Push { newest: at(newest?), arrived: at(290) };
-            Some((SeriesKey::from_point(&point(host, 0)), push))
-        };
-        let pushes = ["steady0", "steady1"].into_iter().zip(pushed).filter_map(push);
-        lab.cursor.note_pushes(&pushes.collect());
-        let unwanted = &point("unwanted", 0).tags;
-        assert_eq!(lab.cursor.unpushed_due(|_, tags| tags != unwanted), due.map(at), "{pushed:?}");
-    }
 }

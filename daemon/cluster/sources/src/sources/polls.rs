@@ -7,13 +7,14 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
-use engine::{Outage, SeriesKey, TaskInput};
+use engine::{Outage, TaskInput};
 use member::{Instant, Now};
 use model::{Dbrp, Duration, Point, Str, Time};
-use replica::{EndedPoll, MAX_WAIT, WriteLog};
+use replica::{EndedPoll, MAX_WAIT, Polled, WriteLog};
 
 use super::{Notice, Output, Sources};
-use crate::cursor::{Cursor, Push, Pushes};
+use crate::cursor::Cursor;
+use crate::ledger::Origin;
 use crate::received::Transport;
 use crate::{Found, POLL_INTERVAL, Poll, PollError, PollLimits, PollOutcome};
 
@@ -28,11 +29,8 @@ const MAX_LATE_START: Duration = Duration::from_secs(600);
 const OFFSET: Duration = Duration::from_secs(5);
 /// Polling cannot keep up if this many polls in a row take longer than [`POLL_INTERVAL`].
 const SLOW_POLLS: u32 = 3;
-/// A series counts as pushed for this long after its last push, and as depending on polls for this
-/// long after its next point was due.
+/// Polling ends when no series has depended on it for this long. A check starts it again.
 const GRACE: Duration = Duration::from_secs(60);
-/// Polling ends when no series has depended on it for this long.
-const HANDOVER: Duration = Duration::from_secs(300);
 
 /// What a [`PollError`] applies to: a whole database, or one of its measurements.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -82,8 +80,8 @@ pub(super) struct Polling {
     pub(super) errors: BTreeMap<Option<Str>, PollError>,
     /// The latest time in which polls failed or were overdue, with the same keys.
     failures: BTreeMap<Option<Str>, FailedPolls>,
-    /// The series that were pushed recently. Each poll removes old entries.
-    pushes: Pushes,
+    /// The points that a check has found missing. The next poll reads their series.
+    pub(super) unread: Vec<Arc<Point>>,
 }
 
 struct FailedPolls {
@@ -115,7 +113,7 @@ impl Polling {
             has_polled: false,
             errors: BTreeMap::new(),
             failures: BTreeMap::new(),
-            pushes: Pushes::default(),
+            unread: Vec::new(),
         }
     }
 
@@ -131,13 +129,9 @@ impl Polling {
         matches!(self.phase, Phase::Reading { began, .. } if began == poll.began.into())
     }
 
-    pub(super) fn note_pushed(&mut self, arrived: Time, points: &[Arc<Point>]) {
-        for point in points {
-            let first = Push { newest: point.time, arrived };
-            let push = self.pushes.entry(SeriesKey::from_point(point)).or_insert(first);
-            push.newest = push.newest.max(point.time);
-            push.arrived = arrived;
-        }
+    /// True if a poll that began after this time has ended.
+    pub(super) fn has_polled_since(&self, time: Instant) -> bool {
+        self.has_polled && time <= self.last_poll
     }
 
     /// The latest outages of a task that reads these measurements, unless it has copied a complete
@@ -181,29 +175,25 @@ impl Polling {
     }
 
     /// Updates everything with the outcome of a poll, and schedules the next one.
-    fn end_poll(&mut self, now: Now, PollOutcome { poll, result }: PollOutcome) {
+    /// `is_needed` is true if a series depends on polls.
+    fn end_poll(&mut self, now: Now, PollOutcome { poll, result }: PollOutcome, is_needed: bool) {
         let began = poll.began.wall;
         let is_slow = Instant::from(now).since(poll.began.into()) > POLL_INTERVAL.to_std();
         self.slow_polls = if is_slow { self.slow_polls + 1 } else { 0 };
         let failed = poll.cursor.failed().iter();
         self.errors = failed.map(|(name, error)| (Some(name.clone()), error.clone())).collect();
-        let due = match result {
-            Ok(due) => due,
-            Err(error) => {
-                self.note_failure(None, poll.began, &error);
-                self.errors.insert(None, error);
-                None
-            }
-        };
+        if let Err(error) = result {
+            self.note_failure(None, poll.began, &error);
+            self.errors.insert(None, error);
+        }
 
         // While polls fail, the series that are not pushed only seem to have ended.
-        if let Some(due) = due.max((!self.errors.is_empty()).then_some(began)) {
-            self.needed_until = self.needed_until.max(due.plus(GRACE));
+        if is_needed || !self.errors.is_empty() {
+            self.needed_until = began.plus(GRACE);
         }
         if self.slow_polls >= SLOW_POLLS && self.errors.is_empty() {
             self.errors.insert(None, PollError::TooSlow);
         }
-        self.pushes.retain(|_, push| began.since(push.arrived) < GRACE);
         self.has_existed = poll.has_existed;
         self.has_polled = true;
         self.last_poll = poll.began.into();
@@ -308,28 +298,37 @@ impl Sources {
             return;
         }
         let is_pushed = self.is_pushed(now.into(), dbrp);
-        if is_pushed && polling.needed_until.plus(HANDOVER) <= now.wall {
+        if is_pushed && polling.needed_until <= now.wall {
             self.stop_polling(dbrp, log);
             self.notify(Notice::PollingEnded(dbrp.clone()));
             return;
         }
 
         let server = self.servers_of(dbrp).swap_remove(0);
-        let wanted = Some(self.databases[dbrp].measurements.clone());
+        let database = &self.databases[dbrp];
+        let wanted = Some(database.measurements.clone());
+        let checked_from = database.checking.covers_from();
         let Some(polling) = self.polling_mut(dbrp) else { return };
         let reading = Phase::Reading { began: now.into(), has_parts: false };
-        let Phase::Waiting { cursor, .. } = std::mem::replace(&mut polling.phase, reading) else {
+        let Phase::Waiting { mut cursor, .. } = std::mem::replace(&mut polling.phase, reading)
+        else {
             unreachable!("a poll is due only while none is in progress");
         };
+        cursor.follow_checks(now.wall, checked_from, &std::mem::take(&mut polling.unread));
         let has_existed = polling.has_existed;
         let poll =
             Poll { dbrp: dbrp.clone(), server, began: now, cursor, wanted, has_existed, is_pushed };
         self.outputs.push_back(Output::Poll(Box::new(poll)));
     }
 
-    /// Records a part of a poll, and returns the points to pass to tasks. Returns `None` if polling
-    /// has stopped, so that the poll should end.
-    pub fn handle_found(&mut self, now: Time, poll: &mut Poll, found: Found) -> Option<Found> {
+    /// Records a part of a poll, and returns the writes to pass to tasks, in order. Returns `None`
+    /// if polling has stopped, so that the poll should end.
+    pub fn handle_found(
+        &mut self,
+        now: Time,
+        poll: &Poll,
+        found: Found,
+    ) -> Option<Vec<(Polled, Vec<Arc<Point>>)>> {
         let polling = self.polling_mut(&poll.dbrp).filter(|polling| polling.is_reading(poll))?;
         let Phase::Reading { has_parts, .. } = &mut polling.phase else { return None };
         let is_first_part = !std::mem::replace(has_parts, true);
@@ -339,29 +338,41 @@ impl Sources {
             polling.note_failure(None, poll.began, &PollError::TooSlow);
         }
         polling.note_progress(now, poll);
-        poll.cursor.note_pushes(&polling.pushes);
 
         for (measurement, (count, newest)) in &found.new {
             let counts = std::iter::once((measurement, *count));
             self.received.add(&poll.dbrp, true, poll.began.into(), Transport::Poll, counts);
             self.newest.note_polled(&poll.dbrp, measurement, *newest, now);
         }
-        Some(found)
+
+        let mut writes = Vec::from(found.into_writes());
+        for (kind, points) in &mut writes {
+            // Tasks can't tell if they have had a point that is far behind its series.
+            let ledger = &self.databases[&poll.dbrp].checking.ledger;
+            points.retain(|point| {
+                !ledger.has_other_time(point) && (*kind != Polled::Behind || !ledger.has(point))
+            });
+            let origin = if *kind == Polled::Earlier { Origin::Reread } else { Origin::Read };
+            self.record(poll.began.wall, &poll.dbrp, origin, points);
+        }
+        writes.retain(|(_, points)| !points.is_empty());
+        Some(writes)
     }
 
     /// Handles the end of an [`Output::Poll`].
     pub fn handle_poll(&mut self, now: Now, outcome: PollOutcome, log: &mut WriteLog) {
         let dbrp = outcome.poll.dbrp.clone();
         let began = outcome.poll.began;
-        let polling = self.polling_mut(&dbrp).filter(|polling| polling.is_reading(&outcome.poll));
+        let Some(database) = self.databases.get_mut(&dbrp) else { return };
+        let polling = database.polling.as_mut().filter(|polling| polling.is_reading(&outcome.poll));
         let Some(polling) = polling else { return };
 
         let old_errors = std::mem::take(&mut polling.errors);
-        let is_pushed = outcome.poll.is_pushed;
-        polling.end_poll(now, outcome);
         // A database that is merely quiet still depends on polls. Otherwise a member that restarts
         // with wrong credentials would neither poll nor notice what it misses.
-        let is_needed = !is_pushed || began.wall < polling.needed_until;
+        let is_needed = !outcome.poll.is_pushed || database.checking.ledger.needs_polls(began.wall);
+        polling.end_poll(now, outcome, is_needed);
+        let is_needed = began.wall < polling.needed_until;
         log.end_poll(&dbrp, EndedPoll { began: began.into(), is_needed });
 
         let mut new_errors = polling.errors.clone();

@@ -9,7 +9,7 @@ mod samples;
 
 use self::polled::Options;
 use self::rules::{Rule, Run, Script};
-use self::samples::{HOUR, MINUTE, Source};
+use self::samples::{MINUTE, Source};
 
 /// What the script of a cell needs in order to be right.
 #[derive(Clone, Copy, Debug)]
@@ -59,20 +59,21 @@ fn table() -> [Row; 11] {
     let row = |source, cells, polled, longer| Row { source, cells, polled, longer };
     let default = Options::DEFAULT;
     let lateness = |minutes| Options { lateness: minutes * MINUTE, ..default };
-    let catch_up = |hours| Options { catch_up: hours * HOUR, ..default };
     let events = [Right, Right, Omitted, Lateness, Lateness, Right, Right];
     let changes = [Right, Right, Right, Omitted, Omitted, Omitted, Omitted];
     // A `deadman` is right as long as some points of each interval are read.
     let but_deadman = |need| [need, need, need, need, need, need, Same];
+    // Checks find the slow requests, but too late for the changes of a level to be in order.
+    let changes_need = |need| [Same, need, need, Same, Same, need, Same];
     [
         row(samples::steady_fleet(),     [Right; 7], [Same; 7],           default),
         row(samples::uneven_fleet(),     [Right; 7], [Same; 7],           default),
         row(samples::clock_set_back(),   [Right; 7], [Push; 7],           lateness(6)),
-        row(samples::access_log(1),      events,     but_deadman(Longer), lateness(3)),
+        row(samples::access_log(1),      events,     changes_need(Longer), lateness(3)),
         row(samples::access_log(1_000),  events,     but_deadman(Push),   lateness(3)),
         row(samples::cloudwatch(),       [Right; 7], [Same; 7],           default),
         row(samples::builds(),           events,     but_deadman(Longer), lateness(41)),
-        row(samples::hourly_upload(),    [Right; 7], but_deadman(Longer), catch_up(2)),
+        row(samples::hourly_upload(),    [Right; 7], [Same; 7],           default),
         row(samples::resending_source(), [Right; 7], [Same; 7],           default),
         row(samples::door_sensor(),      changes,    [Same; 7],           default),
         row(samples::daily_check(),      [Right; 7], [Same; 7],           default),

@@ -229,6 +229,11 @@ impl Out<'_> {
         self.context.limited == Some(Limited::Copy)
     }
 
+    /// True if the current point was recovered, and should have arrived before this time.
+    pub(crate) fn was_due_before(&self, time: Time) -> bool {
+        self.context.was_due.is_some_and(|due| due < time)
+    }
+
     /// The input on which the current message arrived. Valid only until the node emits something,
     /// and only in nodes that make no requests.
     pub(crate) fn input(&self) -> usize {

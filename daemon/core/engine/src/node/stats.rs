@@ -156,6 +156,11 @@ impl RunningNode for StatsNode {
             return;
         }
 
+        // The last point of a host that has gone silent since must not revive it.
+        if self.next.is_some_and(|next| out.was_due_before(next.minus(self.interval))) {
+            return;
+        }
+
         let time = out.plausible(point.point.time);
         if self.groups.get(&point.group).is_none() && out.is_forgotten(&point.group, time) {
             return;

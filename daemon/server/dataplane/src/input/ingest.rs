@@ -4,7 +4,7 @@ mod invalid_lines;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{Hash as _, Hasher as _};
-use std::sync::atomic::AtomicU64;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, LazyLock};
 
 use engine::{Index, TaskKey};
@@ -15,7 +15,7 @@ use platform::system::clock;
 use replica::{Instant, Logged, Points, Polled, WriteLog, fingerprint};
 use rpc::{LogPosition, WriteKind};
 use rustc_hash::FxHasher;
-use sources::PointCounts;
+use sources::{Found, PointCounts};
 use tokio::time::timeout;
 
 use self::invalid_lines::InvalidLines;
@@ -75,7 +75,10 @@ pub struct Ingest {
     /// The memory that each interner may take.
     interner_bytes: Option<usize>,
     pub sources: SharedSources,
-    pub poll_counts: PollCounts,
+    pub poll_counts: ReadCounts,
+    pub check_counts: ReadCounts,
+    /// The number of points that checks have found missing.
+    pub points_recovered: AtomicU64,
     pub invalid_lines: InvalidLines,
     pub refused: Arc<RefusedWrites>,
     /// Databases for which the warning about a missing retention policy has been logged.
@@ -89,9 +92,9 @@ pub struct Ingest {
     pub loopback_quota: Arc<LoopbackQuota>,
 }
 
-/// What all polls have cost.
+/// What all polls, or all checks, have cost.
 #[derive(Default)]
-pub struct PollCounts {
+pub struct ReadCounts {
     pub queries: AtomicU64,
     /// The number of points that the queries have returned, new or not.
     pub points_read: AtomicU64,
@@ -207,15 +210,15 @@ impl Ingest {
         let _under_way = self.under_way.read();
         let dbrp = self.dbrp(database, retention_policy);
         let Dbrp { db: database, rp: policy } = &dbrp;
-        let Selection { points, measurements, uses_default_time, errors, .. } =
-            self.parse(database, policy, precision, now, body.as_ref());
+        let selection = self.parse(database, policy, precision, now, body.as_ref());
+        self.sources.write().handle_write(clock::both(), &dbrp, kind, &selection);
+        let Selection { points, measurements, uses_default_time, errors, .. } = selection;
         let taken: usize = measurements.iter().map(|measurement| measurement.lines).sum();
         let bytes = body.as_ref().len() * points.len() / taken.max(1);
         let seed = precision.nanos() ^ if uses_default_time { now.0 } else { 0 };
         let write = self.is_logged(&dbrp).then(|| fingerprint(&dbrp, seed as u64, body.as_ref()));
         // The body may be large, and passing its points on takes time.
         drop(body);
-        self.sources.write().handle_write(clock::both(), &dbrp, kind, &measurements, &points);
         self.count(&dbrp, measurements.iter().map(|counted| (&counted.name, counted.lines)));
         if retention_policy.is_empty()
             && let Some(warning) = self.missed(database, policy)
@@ -246,6 +249,15 @@ impl Ingest {
     pub(crate) async fn take_polled(&self, dbrp: &Dbrp, polled: Polled, points: &[Arc<Point>]) {
         for write in points.chunks(POLLED_WRITE_POINTS) {
             let add = |log: &mut WriteLog, now| log.add_polled(now, dbrp, polled);
+            wait_for_room(self.distribute(dbrp, write.to_vec(), 0, add)).await;
+        }
+    }
+
+    /// Ingests the points that a check has found missing, which must be in order of time.
+    pub(crate) async fn take_recovered(&self, dbrp: &Dbrp, points: &[Arc<Point>]) {
+        self.points_recovered.fetch_add(points.len() as u64, Relaxed);
+        for write in points.chunks(POLLED_WRITE_POINTS) {
+            let add = |log: &mut WriteLog, now| log.add_recovered(now, dbrp);
             wait_for_room(self.distribute(dbrp, write.to_vec(), 0, add)).await;
         }
     }
@@ -327,8 +339,20 @@ impl Ingest {
         tags: &Tags,
     ) -> bool {
         let routes = self.routes.read();
-        let Some(wanted) = routes.index.matches(database, policy) else { return false };
-        wanted.measurement(name).unwrap_or_else(|| wanted.series(name, tags))
+        routes.index.matches(database, policy).is_some_and(|wanted| wants(wanted, name, tags))
+    }
+
+    /// Drops the points of a poll that no task reads.
+    pub(crate) fn keep_wanted(&self, Dbrp { db: database, rp: policy }: &Dbrp, found: &mut Found) {
+        let routes = self.routes.read();
+        let wanted = routes.index.matches(database, policy);
+        found.retain(|point| wanted.is_some_and(|wanted| wants(wanted, &point.name, &point.tags)));
+    }
+
+    /// The series of a measurement that tasks read, as in [`model::Extent::series`].
+    pub(crate) fn wanted_series(&self, dbrp: &Dbrp, name: &Str) -> Vec<Tags> {
+        let routes = self.routes.read();
+        routes.index.matches(&dbrp.db, &dbrp.rp).map_or_default(|wanted| wanted.wanted_series(name))
     }
 
     /// The databases and retention policies that tasks read.
@@ -442,6 +466,10 @@ impl Ingest {
     pub fn received(&self) -> PointCounts {
         self.sources.read().received()
     }
+}
+
+fn wants(wanted: &impl Wanted, name: &Str, tags: &Tags) -> bool {
+    wanted.measurement(name).unwrap_or_else(|| wanted.series(name, tags))
 }
 
 /// Slows a writer down while tasks have too many points waiting.

@@ -1,4 +1,4 @@
-//! Makes the requests that [`sources::Sources`] asks for: pings, surveys, probes and polls.
+//! Makes the requests that [`sources::Sources`] asks for: pings, surveys, probes, polls and checks.
 //!
 //! Nothing here decides when to make one, or what its result means.
 
@@ -12,12 +12,11 @@ use influx::{Client, Error};
 use member::Input;
 use model::Str;
 use platform::system::clock;
-use replica::Polled;
-use sources::{Catalog, Contents, Findings, Output, Poll, PollError, Probe, SurveyError};
+use sources::{Catalog, Check, Contents, Findings, Output, Poll, PollError, Probe, SurveyError};
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
-use self::database::{NewestPoints, PolledDatabase};
+use self::database::{NewestPoints, OpenDatabase};
 use super::ingest::Ingest;
 use crate::cluster::member_handle::MemberHandle;
 use crate::influxdb::inventory::{Database, Inventory, list, look_up};
@@ -77,13 +76,17 @@ impl SourcesDriver {
             }
             Output::Poll(mut poll) => {
                 let result = self.poll(&mut poll).await;
-                let dbrp = poll.dbrp.clone();
-                let outcome =
-                    poll.end(result, |name, tags| self.ingest.is_series_wanted(&dbrp, name, tags));
                 let mut sources = sources.write();
                 let mut log = write_log.write();
-                sources.handle_poll(clock::both(), outcome, &mut log);
+                sources.handle_poll(clock::both(), poll.end(result), &mut log);
             }
+            Output::Check(mut check) => {
+                if let Err(error) = self.check(&mut check).await {
+                    check.fail(error);
+                }
+                sources.write().handle_check(clock::instant(), *check);
+            }
+            Output::Recover { dbrp, points } => self.ingest.take_recovered(&dbrp, &points).await,
             Output::CheckTasks => (self.recheck_tasks)(),
             Output::TellMember => {
                 // Outputs are carried out in any order, so the lock is held until this is sent.
@@ -143,12 +146,23 @@ impl SourcesDriver {
     /// Passes all new points to the tasks.
     async fn poll(&self, poll: &mut Poll) -> Result<(), PollError> {
         let Some(client) = self.client(&poll.server) else { return Ok(()) };
-        let database = PolledDatabase::open(client, poll, &self.ingest.poll_counts).await?;
-        while let Some(found) = poll.next_part(&database).await? {
-            let found = self.ingest.sources.write().handle_found(clock::now(), poll, found);
-            let Some(found) = found else { break };
-            self.ingest.take_polled(&poll.dbrp, Polled::Earlier, &found.earlier).await;
-            self.ingest.take_polled(&poll.dbrp, Polled::Current, &found.current).await;
+        let database = OpenDatabase::for_poll(client, poll, &self.ingest).await?;
+        while let Some(mut found) = poll.next_part(&database).await? {
+            self.ingest.keep_wanted(&poll.dbrp, &mut found);
+            let writes = self.ingest.sources.write().handle_found(clock::now(), poll, found);
+            let Some(writes) = writes else { break };
+            for (kind, points) in writes {
+                self.ingest.take_polled(&poll.dbrp, kind, &points).await;
+            }
+        }
+        Ok(())
+    }
+
+    async fn check(&self, check: &mut Check) -> Result<(), PollError> {
+        let Some(client) = self.client(&check.server) else { return Ok(()) };
+        let database = OpenDatabase::for_check(client, &check.dbrp, &self.ingest).await?;
+        while let Some(answer) = check.next_answer(&database).await {
+            self.ingest.sources.write().handle_counted(check, answer);
         }
         Ok(())
     }

@@ -88,7 +88,8 @@ pub(super) fn record(
 fn is_new(point: &model::Point, polled: Option<Polled>, seen: &mut Seen) -> bool {
     let series = SeriesKey::from_point(point);
     match polled {
-        Some(Polled::Current) if seen.lacks(series, point.time) != Some(false) => {
+        Some(Polled::Behind) => {}
+        Some(Polled::Current | Polled::Ahead) if seen.lacks(series, point.time) != Some(false) => {
             seen.add_read(series, point.time, clock::now());
         }
         None if !seen.was_read(series, point.time) => seen.add(series, point.time, clock::now()),

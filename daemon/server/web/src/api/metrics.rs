@@ -203,6 +203,10 @@ fn influxdb(out: &mut Families, app: &App) {
         "Points read by polling, including those already seen.",
     )
     .value(polls.points_read.load(Relaxed));
+    out.counter("kapacitor_check_queries_total", "Queries that check InfluxDB for missed points.")
+        .value(app.ingest.check_counts.queries.load(Relaxed));
+    out.counter("kapacitor_points_recovered_total", "Missed points that checks found in InfluxDB.")
+        .value(app.ingest.points_recovered.load(Relaxed));
 
     let databases = app.influxdb_writer.status();
     let writes = |value: fn(&WriteStatus) -> u64| {

@@ -1,18 +1,16 @@
 //! Stores each write in an InfluxDB, from which one member polls it for its tasks.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
+use std::collections::BTreeMap;
 
-use engine::{DEFAULT_LATENESS, Settings};
-use futures::FutureExt as _;
+use engine::DEFAULT_LATENESS;
 use member::Now;
-use model::{Duration, Extent, Point, Str, Time};
-use replica::{CompiledTask, Points, Polled, Replica, WriteLog};
+use model::Duration;
 
-use super::rules::{Nowhere, Run, Script};
+use super::rules::{Run, Script};
 use super::samples::{HOUR, MINUTE, SECOND, Source, wall};
-use crate::tests::dbrp;
-use crate::{Contents, Output, POLL_INTERVAL, Poll, PollError, PollLimits, Reply, Sources, Store};
+use crate::POLL_INTERVAL;
+use crate::tests::influxdb::InfluxDb;
+use crate::tests::standalone::Member;
 
 /// The member starts before the first sample, at a time when polls are due.
 const MEMBER_START: i64 = -55 * SECOND;
@@ -41,7 +39,11 @@ pub(super) fn run<'a>(source: &'a Source, scripts: &[Script], options: Options) 
     let extra_wait = scripts.iter().map(|script| script.extra_wait()).fold(0, i64::max);
     let mut writes = source.points(extra_wait + poll_delay).into_iter().peekable();
 
-    let mut member = Member::start(source, scripts, options);
+    let Options { lateness, catch_up } = options;
+    let mut member = Member::new(Duration(lateness * 1_000_000), Duration(catch_up * 1_000_000));
+    for script in scripts {
+        member.start_task(moment(MEMBER_START), script.plan(source));
+    }
     let mut influxdb = InfluxDb::default();
     let mut time = MEMBER_START;
     while writes.peek().is_some() {
@@ -56,7 +58,9 @@ pub(super) fn run<'a>(source: &'a Source, scripts: &[Script], options: Options) 
             if has_written {
                 run.ask(member.replicas[n].task(), now.wall);
             }
-            member.run_task(now, n, run);
+            for effect in member.run_task(now, n) {
+                run.note_effect(now.wall, effect);
+            }
         }
         time += POLL_STEP;
     }
@@ -67,150 +71,4 @@ pub(super) fn run<'a>(source: &'a Source, scripts: &[Script], options: Options) 
 
 fn moment(time: i64) -> Now {
     Now { elapsed: wall(time).since(wall(MEMBER_START)).to_std(), wall: wall(time) }
-}
-
-struct Member {
-    sources: Sources,
-    log: WriteLog,
-    replicas: Vec<Replica>,
-}
-
-impl Member {
-    fn start(source: &Source, scripts: &[Script], options: Options) -> Self {
-        let lateness = Duration(options.lateness * 1_000_000);
-        let catch_up = Duration(options.catch_up * 1_000_000);
-        let mut sources = Sources::new(Some(PollLimits::new(lateness, catch_up, usize::MAX)));
-        sources.set_servers(&["main".into()], "main".into());
-        sources.set_subscribed("main", BTreeSet::new());
-
-        let now = moment(MEMBER_START);
-        let start = |script: &Script| {
-            let settings =
-                Settings { lateness, catch_up, ..Settings::new("t".into(), vec![dbrp("d")]) };
-            let member = "00000000-0000-4000-8000-000000000001".parse().expect("valid");
-            let compiled = CompiledTask::new(script.plan(source), settings, member);
-            let compiled = Arc::new(CompiledTask { catch_up, enabled: now.wall, ..compiled });
-            let task = compiled.start().expect("it needs no configuration");
-            Replica::running(compiled, task, None, now)
-        };
-        Self { sources, log: WriteLog::new(1), replicas: scripts.iter().map(start).collect() }
-    }
-
-    /// Carries out the requests that are due. InfluxDB answers at once.
-    fn tick(&mut self, now: Now, influxdb: &InfluxDb) {
-        self.sources.tick(now, [(dbrp("d"), [None].into())].into(), &mut self.log);
-        while let Some(output) = self.sources.poll_output() {
-            match output {
-                Output::Ping(server) => self.sources.handle_ping(now, &server, Reply::Answered),
-                Output::Survey { server, .. } => {
-                    let contents = Contents {
-                        policies: ["r".into()].into(),
-                        default_policy: None,
-                        measurements: ["m".into()].into(),
-                    };
-                    self.sources.handle_survey(now, &server, Ok([("d".into(), contents)].into()));
-                }
-                // Probes end when polling begins, which is before the first write.
-                Output::Probe(probe) => {
-                    self.sources.handle_probe(now.into(), &probe.dbrp, None, &mut self.log);
-                }
-                Output::Poll(poll) => self.poll(now, *poll, influxdb),
-                Output::CheckTasks | Output::TellMember | Output::Notice(_) => {}
-            }
-        }
-    }
-
-    fn poll(&mut self, now: Now, mut poll: Poll, influxdb: &InfluxDb) {
-        poll.note_database();
-        while let Some(found) = at_once(poll.next_part(influxdb)).expect("no query fails") {
-            let found = self.sources.handle_found(now.wall, &mut poll, found).expect("it polls");
-            let parts = [(Polled::Earlier, found.earlier), (Polled::Current, found.current)];
-            for (kind, points) in parts.into_iter().filter(|(_, points)| !points.is_empty()) {
-                let write = self.log.add_polled(now.into(), &poll.dbrp, kind);
-                for replica in &mut self.replicas {
-                    replica.handle_points(Points {
-                        write,
-                        points: points.clone().into(),
-                        bytes: 0,
-                    });
-                }
-            }
-        }
-        self.sources.handle_poll(now, poll.end(Ok(()), |_, _| true), &mut self.log);
-    }
-
-    /// Runs a task until it has nothing that it may do.
-    fn run_task(&mut self, now: Now, n: usize, run: &mut Run) {
-        let replica = &mut self.replicas[n];
-        replica.handle_status(now, &self.sources.status(now, replica.input(), None));
-        let mut is_busy = true;
-        while is_busy {
-            replica.check(now.into(), &self.log);
-            is_busy = replica.step(now, usize::MAX, &Nowhere);
-            while let Some(output) = replica.poll_output() {
-                match output {
-                    replica::Output::Effect(effect) => run.note_effect(now.wall, effect),
-                    // A new task has no history.
-                    replica::Output::Read(_) => {
-                        replica.handle_slice(replica::Slice::End);
-                        is_busy = true;
-                    }
-                    replica::Output::Gap(gap) => panic!("the task lacks points: {}", gap.why),
-                    _ => {}
-                }
-            }
-        }
-    }
-}
-
-fn at_once<T>(query: impl Future<Output = T>) -> T {
-    query.now_or_never().expect("this InfluxDB answers at once")
-}
-
-/// The points of one measurement, by host and time.
-#[derive(Default)]
-struct InfluxDb(BTreeMap<String, BTreeMap<Time, Arc<Point>>>);
-
-impl InfluxDb {
-    /// Points with the same series and time are merged, and later values replace earlier ones.
-    fn write(&mut self, points: Vec<Arc<Point>>) {
-        for mut point in points {
-            let host = point.tags.get("host").expect("each point has one");
-            let series = self.0.entry(host.to_string()).or_default();
-            if let Some(old) = series.get(&point.time) {
-                let all = old.fields.iter().chain(point.fields.iter());
-                let merged: BTreeMap<_, _> =
-                    all.map(|(name, value)| (name.clone(), value.clone())).collect();
-                Arc::make_mut(&mut point).fields = merged.into_iter().collect();
-            }
-            series.insert(point.time, point);
-        }
-    }
-}
-
-impl Store for InfluxDb {
-    fn measurements(&self) -> BTreeSet<Str> {
-        ["m".into()].into()
-    }
-
-    async fn read(
-        &self,
-        _: &[Str],
-        extent: Extent<'_>,
-        _: usize,
-    ) -> Result<Vec<Arc<Point>>, PollError> {
-        let is_selected =
-            |point: &&Arc<Point>| extent.series.is_empty() || extent.series.contains(&point.tags);
-        let mut found = Vec::new();
-        for series in self.0.values() {
-            let within = series.range(extent.times.clone()).map(|(_, point)| point);
-            let mut points = within.filter(is_selected).cloned();
-            if extent.only_latest {
-                found.extend(points.next_back());
-            } else {
-                found.extend(points);
-            }
-        }
-        Ok(found)
-    }
 }

@@ -3,9 +3,10 @@
 use engine::{Settings, SnapshotOrigin, SnapshotTimes, Task};
 use model::Time;
 
-use super::rules::{Nowhere, Run, Script};
+use super::rules::{Run, Script};
 use super::samples::{Source, wall};
 use crate::tests::dbrp;
+use crate::tests::standalone::Nowhere;
 
 /// After this many writes, the task is replaced by a copy, as on another member.
 const WRITES_PER_COPY: usize = 50;

@@ -36,11 +36,6 @@ pub(super) struct Script {
     pub(super) lateness: Option<i64>,
 }
 
-/// A world without topic states or outages.
-pub(super) struct Nowhere;
-
-impl engine::World for Nowhere {}
-
 /// An event of the host that has the samples.
 struct Event {
     level: Level,

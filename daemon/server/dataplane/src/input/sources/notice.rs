@@ -35,6 +35,19 @@ pub(super) fn log(notice: Notice) {
             let text = "failed to poll InfluxDB";
             warn!(service, %database, retention_policy = %policy, measurement, %error, "{text}");
         }
+        Notice::Recovered { dbrp: Dbrp { db: database, rp: policy }, points } => {
+            let text = "InfluxDB has points that this member did not receive: passing them to \
+                        tasks late";
+            warn!(service, %database, retention_policy = %policy, points, "{text}");
+        }
+        Notice::CheckFailed(
+            PollTarget { dbrp: Dbrp { db: database, rp: policy }, measurement },
+            error,
+        ) => {
+            let measurement = measurement.as_deref();
+            let text = "failed to check InfluxDB for points that this member did not receive";
+            warn!(service, %database, retention_policy = %policy, measurement, %error, "{text}");
+        }
         Notice::PollingEnded(Dbrp { db: database, rp: policy }) => {
             let text = "stopped polling because all series are being pushed";
             info!(service, %database, retention_policy = %policy, "{text}");
