@@ -45,11 +45,10 @@ pub(crate) const MAX_PROBE_INTERVAL: Duration = Duration::from_mins(1);
 pub(crate) const NEXT_READ: Duration = Duration::from_secs(15);
 /// After a restart, live points wait no longer than this for the other writers to return.
 pub(crate) const MAX_WAIT_FOR_WRITERS: Duration = Duration::from_mins(1);
-/// Live points wait no longer than this for the points of a gap.
+/// Live points wait no longer than this for a read of a gap that makes no progress.
 pub(crate) const GAP_BUDGET: Duration = Duration::from_secs(20);
-/// Live points wait no longer than this for the history of new nodes, which cannot alert without
-/// it.
-pub(crate) const PAST_POINTS_BUDGET: Duration = Duration::from_mins(2);
+/// Live points wait no longer than this for the history of new nodes, or for the points of a gap.
+pub(crate) const STAGE_BUDGET: Duration = Duration::from_mins(2);
 /// After a restart, a task that reads the results of another one lets that task catch up for this
 /// long.
 pub(crate) const HEAD_START: Duration = Duration::from_secs(10);
@@ -68,6 +67,6 @@ const _: () = {
     );
     assert!(
         GAP_BUDGET.as_millis() < MAX_WAIT.as_millis(),
-        "members must outwait the one that reads a gap, or they would all read it"
+        "members must outwait the one whose read hangs, or they would all read its gap"
     );
 };

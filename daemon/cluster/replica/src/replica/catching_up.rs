@@ -7,14 +7,15 @@ use member::Now;
 use super::{Event, Output, Phase, Replica};
 use crate::catch_up::{CatchUp, Progress, Slice};
 use crate::state::Missed;
-use crate::timing::{GAP_BUDGET, GRACE, MAX_WAIT, PAST_POINTS_BUDGET};
+use crate::timing::{GAP_BUDGET, GRACE, MAX_WAIT, STAGE_BUDGET};
 use crate::{Instant, WriteLog};
 
 pub(super) struct CatchingUp {
     /// Set until the first stage may begin: see [`Replica::ready_to_read`].
     pub(super) waiting_since: Option<Instant>,
-    /// When the stage has spent its budget.
+    /// When the stage has spent its budget. Progress in a gap moves it, up to `last_deadline`.
     pub(super) deadline: Instant,
+    pub(super) last_deadline: Instant,
     /// `None` before the first step, and between two stages.
     pub(super) stage: Option<CatchUp>,
     /// Writes that were missed before this time need no repair when the phase ends.
@@ -46,6 +47,7 @@ impl Replica {
             Phase::CatchingUp(Box::new(CatchingUp {
                 waiting_since: was_down.then_some(now),
                 deadline: now,
+                last_deadline: now,
                 stage: None,
                 repaired_until: now,
             }))
@@ -172,9 +174,9 @@ impl Replica {
         let mut gaps = Vec::new();
         if phase.stage.is_none() {
             phase.stage = CatchUp::begin(&mut self.state, &self.compiled, now.wall, &mut gaps);
-            phase.deadline = instant + PAST_POINTS_BUDGET;
-            // A gap has a shorter budget than a history. The other members must outwait its read,
-            // or they would all read it, too.
+            phase.last_deadline = instant + STAGE_BUDGET;
+            phase.deadline = phase.last_deadline;
+            // The other members must outwait a read that hangs, or they would all try it, too.
             if phase.stage.as_ref().is_some_and(|stage| stage.past().is_none()) {
                 phase.deadline = instant + GAP_BUDGET;
                 // The read includes the writes that are overdue or were dropped. `lacking_of` looks
@@ -206,7 +208,11 @@ impl Replica {
             return true;
         }
 
-        match stage.step(&mut self.state, limit, world) {
+        let progress = stage.step(&mut self.state, limit, world);
+        if progress != Progress::Waiting {
+            phase.deadline = (instant + GAP_BUDGET).clamp(phase.deadline, phase.last_deadline);
+        }
+        match progress {
             Progress::Stepped => return true,
             Progress::Waiting => return false,
             Progress::Needs(read) => self.outputs.push_back(Output::Read(read)),

@@ -23,6 +23,20 @@ fn a_read_ends_when_its_time_or_the_memory_for_live_points_is_spent() {
 }
 
 #[test]
+fn a_slow_read_goes_on_while_it_makes_progress() {
+    let mut lab = Lab::new(RULES[3]);
+    lab.start(None);
+    lab.is_slow = true;
+    lab.suffer(Fault::Stop);
+    for second in [205, 220] {
+        lab.run_until(second);
+        let slice = lab.read();
+        lab.replica.as_mut().expect("it runs").handle_slice(slice);
+    }
+    assert_eq!(lab.finish(), undisturbed(RULES[3]));
+}
+
+#[test]
 fn an_edit_does_not_forget_that_points_were_dropped() {
     let mut lab = Lab::new(RULES[3]);
     lab.start(None);

@@ -48,13 +48,23 @@ fn a_short_gap_neither_loses_nor_duplicates_a_repeat() {
 }
 
 #[test]
-fn older_repeats_are_not_sent() {
-    let mut lab = started(EVERY_POINT);
-    lab.run_until(10);
-    let stored = lab.stop_until(500);
-    lab.restart(&stored);
-    lab.run_until(510);
-    assert_eq!(lab.sent, events((1..=10).chain(200..=510)));
+fn older_repeats_are_sent_only_by_a_rule_on_each_line_and_only_up_to_a_limit() {
+    let threshold = EVERY_POINT.replace("TRUE", "\"v\" >= 0");
+    // The second at which the member returns, the old events that it sends, and the dropped ones.
+    for (rule, back, old, dropped) in [
+        (&*threshold, 500, vec![], 189),
+        (EVERY_POINT, 400, Vec::from_iter(11..100), 0),
+        (EVERY_POINT, 500, (11..=110).chain([199]).collect(), 88),
+    ] {
+        let mut lab = started(rule);
+        lab.run_until(10);
+        let stored = lab.stop_until(back);
+        lab.restart(&stored);
+        lab.run_until(510);
+        assert_eq!(lab.sent, events((1..=10).chain(old).chain(back - 300..=510)), "{rule}");
+        let mut counts = lab.replica.as_ref().expect("it runs").task().dropped().counts();
+        assert!(counts.any(|count| count == (engine::DropReason::Past, dropped)), "{rule}");
+    }
 }
 
 #[test]

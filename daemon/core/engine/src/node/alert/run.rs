@@ -23,6 +23,7 @@ pub(super) mod inspect;
 mod last_values;
 pub(super) mod life_cycle;
 mod mistakes;
+mod old_events;
 mod publish;
 pub(super) mod refresh;
 mod rejected;

@@ -6,6 +6,7 @@ use alert::{DefaultId, EventState, HandlerSpec, Level, Position, Positions, Serv
 use model::{Batch, Duration, Str, Tags, Time};
 
 use super::former_ids::FormerIds;
+use super::old_events::OldEvents;
 use super::refresh::LastText;
 use super::withheld::Withheld;
 use crate::Inhibitors;
@@ -62,6 +63,8 @@ pub(in crate::node::alert) struct Evaluator {
     pub(super) positions: Option<Box<Positions>>,
     /// The events that are held back while the task reads its history; otherwise `None`.
     pub(super) withheld: Option<Box<Withheld>>,
+    /// `None` unless each event of the node is news, as with `crit(lambda: TRUE)` on a log.
+    pub(super) old_events: Option<Box<OldEvents>>,
     /// The children that can get the data of a withheld event again without counting it twice.
     pub(super) stateless_children: Box<[usize]>,
     /// Events by level.
@@ -94,6 +97,7 @@ impl Evaluator {
             state_changes_only: alert.state_changes_only || settings.sections.state_changes_only(),
             interval: alert.interval,
         };
+        let reports_lines = alert.is_endless() && start.plan.task_type() == tick::TaskType::Stream;
         let is_used = alert.conditions.each_ref().map(Option::is_some);
 
         Ok(Self {
@@ -118,6 +122,7 @@ impl Evaluator {
             floor: Level::Ok,
             positions: None,
             withheld: None,
+            old_events: reports_lines.then(Box::default),
             stateless_children: start.plan.stateless_children(start.name),
             triggered: [0; 4],
             inhibited: 0,

@@ -119,10 +119,13 @@ impl Evaluator {
             // The event uses up its position, so that the later ones are the same on a member that
             // sends it.
             let position = self.next_position(&body.id, time, out);
-            if !self.topics().any(|topic| self.has_passed(topic, &body.id, position, out)) {
+            let body = Arc::new(Body { position, ..body });
+            if !self.topics().any(|topic| self.has_passed(topic, &body.id, position, out))
+                && !self.send_old_event(&body, out)
+            {
                 out.count_dropped(DropReason::Past, point);
             }
-            return Arc::new(body);
+            return body;
         }
         self.raise_at(time, body, out)
     }

@@ -34,6 +34,7 @@ impl Withheld {
 impl AlertNode {
     /// Starts or stops withholding events. See [`crate::Task::set_sending`].
     pub(crate) fn sending_changed(&mut self, out: &mut Out<'_>) {
+        self.evaluator.end_old_events(out);
         if out.sending() == Sending::Nothing {
             self.evaluator.withheld.get_or_insert_default();
         } else if let Some(withheld) = self.evaluator.withheld.take() {
