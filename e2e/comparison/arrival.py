@@ -3,7 +3,8 @@
 
 One seeded stream (arrival_stream.py) is written to a real InfluxDB. Standalone members run the same
 rules (arrival_rules.py), and each receives the points in a different way: by subscription, by push
-or by polling. Some are stopped during part of the stream, and have to catch up. At the same
+or by polling. For one of them, only some hosts push. Some are stopped during part of the stream,
+and have to catch up. One write reaches no member, neither by push nor by subscription. At the same
 time, the stream goes to a second InfluxDB, whose `max-row-limit` truncates almost every result.
 
 The expected output is computed from the stream alone. Takes two minutes, prints the differences for
@@ -13,6 +14,8 @@ each way and rule, and exits with 1 if there are any.
 import argparse
 import collections
 import contextlib
+import http.client
+import itertools
 import json
 import math
 import os
@@ -26,12 +29,12 @@ import typing
 from concurrent.futures import ThreadPoolExecutor
 
 from arrival_rules import DATABASE, PULSE, RULES
-from arrival_stream import DURATION, MAX_DELAY, NANOSECONDS, STEP, Point, Stream
+from arrival_stream import DURATION, LOST, MAX_DELAY, NANOSECONDS, OLD_AFTER_RESTART, STEP, Point, Stream
 from harness import network
 from harness.checks import CheckFailed, check, until
 from harness.influxd import NO_QUERY_LOG, Influxd
 from harness.member import Member, kapacitord
-from harness.receiver import Receiver
+from harness.receiver import Receiver, Reply, Request
 from lab import LATENESS, POLL_INTERVAL
 from main import isolate, report
 
@@ -48,16 +51,21 @@ class Way(typing.NamedTuple):
     subscribes: bool = False
     is_pushed: bool = False
     restarts: bool = False
+    unpushed_hosts: tuple[str, ...] = ()
 
     @property
-    def polls(self):
-        return not self.subscribes and not self.is_pushed
+    def polls(self) -> bool:
+        return not self.subscribes and (not self.is_pushed or bool(self.unpushed_hosts))
+
+    def pushes(self, point: Point) -> bool:
+        return self.is_pushed and LOST not in point.fields and point.tags.get('host') not in self.unpushed_hosts
 
 
 WAYS = [
     Way('subscription', subscribes=True),
     Way('push', is_pushed=True),
     Way('polling'),
+    Way('partial_push', is_pushed=True, unpushed_hosts=('web2', 'late', 'long-backlog', 'unpushed')),
     Way('subscription_restart', subscribes=True, restarts=True),
     Way('push_restart', is_pushed=True, restarts=True),
     Way('polling_restart', restarts=True),
@@ -106,7 +114,8 @@ class WayMember(Member):
     """A standalone member that receives points in one way, with a receiver of its own."""
 
     def __init__(self, programs, dir, influxd, way):
-        section = influxd.section() | {'disable-subscriptions': not way.subscribes}
+        link = Receiver(reply=self.pass_on)
+        section = influxd.section() | {'disable-subscriptions': not way.subscribes, 'http-port': link.port}
         super().__init__(kapacitord(programs), os.path.join(dir, way.name), {'influxdb': [section]})
         self.influxd = influxd
         self.way = way
@@ -114,6 +123,15 @@ class WayMember(Member):
         self.receiver = Receiver()
         self.pusher = ThreadPoolExecutor(1)
         self.restarted_at = 0  # seconds since 1970
+
+    def pass_on(self, request: Request) -> Reply:
+        """Stands between the subscription and the member, and fails the write that is to be lost."""
+        if b'%s=' % LOST.encode() in request.body:
+            return Reply(503)
+        with contextlib.closing(http.client.HTTPConnection(self.address)) as connection:
+            login = {name: value for name, value in request.headers.items() if name == 'Authorization'}
+            connection.request(request.method, request.path, request.body, login)
+            return Reply(connection.getresponse().status)
 
     def push(self, lines):
         """Queues a write, so that a slow member doesn't delay the others.
@@ -124,7 +142,7 @@ class WayMember(Member):
 
     def define_rules(self):
         # A member that has no points yet would start to poll.
-        if not self.way.polls:
+        if self.way.subscribes or self.way.is_pushed:
             until('%s receives points' % self.way.name, lambda: self.metrics()['kapacitor_points_received_total'])
         for name, rule in RULES.items():
             script = string.Template(rule.script).substitute(url=self.receiver.url + '/' + name, results=self.results)
@@ -152,6 +170,9 @@ class WayMember(Member):
             name: rule.compare(stream, self, [request.json for request in self.receiver.received(name)])
             for name, rule in RULES.items()
         }
+        if self.way.polls and self.way.restarts:
+            for missing, _, _ in results.values():
+                missing[:] = [output for output in missing if output.subject not in OLD_AFTER_RESTART]
         return {name: differences for name, differences in results.items() if any(differences)}
 
 
@@ -174,16 +195,17 @@ class Site:
             member.run()
 
     def write(self, points):
-        lines = b''.join(point.line() for point in points)
-        self.influxd.write(lines, DATABASE)
-        for member in self.members:
-            if member.way.is_pushed:
-                member.push(lines)
+        for _, run in itertools.groupby(points, lambda point: LOST in point.fields):
+            run = list(run)
+            self.influxd.write(b''.join(point.line() for point in run), DATABASE)
+            for member in self.members:
+                if lines := b''.join(point.line() for point in run if member.way.pushes(point)):
+                    member.push(lines)
 
     def write_pulse(self, is_over):
         """The host that will die also reports until the stream takes over."""
         while True:
-            hosts = {PULSE: 'healthy'} if self.has_stream_begun else {PULSE: 'healthy', 'heartbeat': 'only'}
+            hosts = {PULSE: 'healthy', 'uptime': 'unpushed'} | ({} if self.has_stream_begun else {'heartbeat': 'only'})
             self.write(Point(name, {'host': host}, {'value': 1}, time.time_ns()) for name, host in hosts.items())
             if is_over.wait(STEP):
                 return

@@ -213,6 +213,11 @@ RULES = {
     'odd_values': Rule("stream|from('syslog').groupBy('source')" + ALERT_ON_EACH, each_point('syslog')),
     'odd_names': Rule("stream|from('''%s''')" % AWKWARD_MEASUREMENT + ALERT_ON_EACH, each_point(AWKWARD_MEASUREMENT)),
     'odd_tag': Rule("stream|from('backup').groupBy('job')" + ALERT_ON_EACH, each_point('backup')),
+    'lost': Rule("stream|from('audit')" + ALERT_ON_EACH, each_point('audit')),
+    'split': Rule(
+        """stream|from('system').where(lambda: "load1" > 8 AND "uptime" > 600)""" + ALERT_ON_EACH,
+        each_point('system', lambda point: point.fields['load1'] > 8 and point.fields['uptime'] > 600),
+    ),
     # These have state, and read only series that arrive in order.
     'thresholds': Rule(
         HOSTS + '|alert().warn(lambda: "value" > 60).crit(lambda: "value" > 80)' + SEND_CHANGES,

@@ -1,7 +1,6 @@
 """The seeded stream of points that arrival.py writes, and when each point is written.
 
-The stream stays within what is guaranteed: no two points of a series have the same timestamp, and
-only the backlogs of new series are stored later than half the lateness.
+The stream stays within what is guaranteed: no two points of a series have the same timestamp.
 """
 
 import collections
@@ -31,6 +30,12 @@ AWKWARD_TEXTS = [
 ]
 # These are possible only in a string field.
 AWKWARD_STRINGS = ['', 'two\nlines\r\n', 'nul\x00', 'backslash\\', '\\"', '12', 'true', '2020-01-01T00:00:00Z']
+# Writes with this field reach only InfluxDB.
+LOST = 'lost'
+# Telegraf writes each field of this measurement in a line of its own.
+SPLIT_MEASUREMENT = 'system'
+# A member that polls finds the old points of these only if it was already running at their times.
+OLD_AFTER_RESTART = {'slow_requests', 'clock_set_back'}
 AWKWARD_MEASUREMENT = 'it\'s an "odd", a\\b/c.* 名前'
 
 
@@ -44,7 +49,9 @@ class Point(typing.NamedTuple):
         series = [escape(self.measurement, ', ')]
         series += ['%s=%s' % (escape(key, ',= '), escape(value, ',= ')) for key, value in self.tags.items()]
         fields = ['%s=%s' % (escape(key, ',= "'), literal(value)) for key, value in self.fields.items()]
-        return ('%s %s %d\n' % (','.join(series), ','.join(fields), self.time)).encode(errors='surrogateescape')
+        parts = fields if self.measurement == SPLIT_MEASUREMENT else [','.join(fields)]
+        lines = ['%s %s %d\n' % (','.join(series), part, self.time) for part in parts]
+        return ''.join(lines).encode(errors='surrogateescape')
 
     def as_read(self):
         """The point as InfluxDB returns it, with a replacement character for each invalid byte."""
@@ -96,6 +103,10 @@ class Stream:
             self.awkward_names,
             self.carriage_return,
             self.dying_host,
+            self.lost_write,
+            self.slow_request,
+            self.clock_steps,
+            self.split_lines,
         ]
         self.writes = sorted((write for source in sources for write in source()), key=lambda write: write.moment)
         self.points = sorted(
@@ -211,3 +222,28 @@ class Stream:
         """The only host of its measurement dies before, during or after the downtime."""
         for moment in range(1, self.dice.randrange(10, 45), STEP):
             yield self.prompt_write(moment, 'heartbeat', {'host': 'only'}, {'value': 1})
+
+    def lost_write(self) -> typing.Iterator[Write]:
+        """The lost point is early, so that members find it soon after the end of the stream."""
+        yield self.prompt_write(self.dice.uniform(1.5, 2.5), 'audit', {}, {LOST: True})
+        for moment in range(1, DURATION, STEP):
+            yield self.prompt_write(moment, 'audit', {}, {'value': 1})
+
+    def slow_request(self) -> typing.Iterator[Write]:
+        """A request has the time at which it began, and ends beyond the reach of a poll."""
+        yield Write(44, [self.point(self.dice.uniform(0.1, 0.9), 'slow_requests', {}, {'value': 504})])
+        for moment in range(1, DURATION, STEP):
+            yield self.prompt_write(moment, 'slow_requests', {}, {'value': 200})
+
+    def clock_steps(self) -> typing.Iterator[Write]:
+        """Two clocks step by minutes, one either way."""
+        steps = ('clock_set_back', -self.dice.uniform(120, 240)), ('clock_set_ahead', self.dice.uniform(120, 240))
+        for measurement, step in steps:
+            for moment in range(1, DURATION, STEP):
+                time = moment + step if moment > 2 * DURATION / 3 else moment
+                yield Write(moment, [self.point(time, measurement, {}, {'value': 1})])
+
+    def split_lines(self) -> typing.Iterator[Write]:
+        for moment in self.random_moments(6):
+            fields = {'load1': self.dice.choice([0.5, 9.5]), 'uptime': self.dice.choice([10, 1000])}
+            yield self.prompt_write(moment, SPLIT_MEASUREMENT, {'host': 'web1'}, fields)
