@@ -82,10 +82,10 @@ fn values_need_a_login_if_influxdb_does() {
     member.send("POST", "/users", &ann).expect("created");
 
     let page = |login: &str| ask(member.http(), login, "GET /ui/alert?topic=t&id=a", "").text();
+    member.write("cpu,host=a v=0").expect("accepted");
     until("a user sees the stored value", || {
-        member.write("cpu,host=a v=0")?;
         let page = page("ann:pw");
-        if page.contains("between 0 and 424") { Ok(()) } else { Err(page) }
+        if page.contains("v over time, between 424.2k") { Ok(()) } else { Err(page) }
     });
     let token = member.ctl(&["write-token", "show"]).out;
     for login in ["", &format!("telegraf:{}", token.trim())] {
