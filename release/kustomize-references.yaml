@@ -12,6 +12,7 @@ nameReference:
       - {kind: KapacitorCluster, path: spec/envFrom/secretRef/name}
       - {kind: KapacitorCluster, path: spec/http/adminKeySecretRef/name}
       - {kind: KapacitorCluster, path: spec/http/usersSecretRef/name}
+      - {kind: KapacitorCluster, path: spec/http/writeTokenSecretRef/name}
       - {kind: KapacitorCluster, path: spec/imagePullSecrets/name}
       - {kind: KapacitorCluster, path: spec/influxdb/credentialsSecretRef/name}
       - {kind: KapacitorCluster, path: spec/influxdb/tls/caSecretRef/name}

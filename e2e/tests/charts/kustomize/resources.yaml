@@ -8,7 +8,10 @@ spec:
     - {name: B, valueFrom: {secretKeyRef: {name: old-secret, key: a}}}
     - {name: C, valueFrom: {configMapKeyRef: {name: old-map, key: a}}}
   envFrom: &envFrom [{secretRef: {name: old-secret}}, {configMapRef: {name: old-map}}]
-  http: {adminKeySecretRef: {name: old-secret}, usersSecretRef: {name: old-secret}}
+  http:
+    adminKeySecretRef: {name: old-secret}
+    usersSecretRef: {name: old-secret}
+    writeTokenSecretRef: {name: old-secret}
   imagePullSecrets: [{name: old-secret}]
   influxdb:
     - name: main
