@@ -13,7 +13,7 @@ use super::tool::{output, root};
 const VERSIONS: [&str; 8] = ["1.30", "1.31", "1.32", "1.33", "1.34", "1.35", "1.36", "1.37"];
 
 /// Accepted findings of checkov: check, kind, reason. All workloads of Telegraf count as one kind.
-const EXPLAINED: [(&str, &str, &str); 23] = [
+const EXPLAINED: [(&str, &str, &str); 22] = [
     ("CKV_K8S_8", "Pod", "a test that ends is not probed"),
     ("CKV_K8S_9", "Pod", "a test that ends is not probed"),
     (
@@ -24,11 +24,6 @@ const EXPLAINED: [(&str, &str, &str); 23] = [
     ("CKV_K8S_11", "Pod", "a test that ends; it has a request"),
     ("CKV_K8S_15", "Deployment", "tags of releases do not move; image.pullPolicy is a value"),
     ("CKV_K8S_15", "Pod", "tags of releases do not move; image.pullPolicy is a value"),
-    (
-        "CKV_K8S_35",
-        "Pod",
-        "helm test logs in by its URL, which takes a login from the environment alone",
-    ),
     ("CKV_K8S_38", "Deployment", "the operator talks to Kubernetes: that is what it is for"),
     ("CKV_K8S_38", "Pod", "helm test asks Kubernetes whether an operator leads"),
     ("CKV_K8S_40", "Deployment", "the image names user 65532, and OpenShift refuses a fixed one"),
