@@ -21,7 +21,7 @@ const BATCH_SERIES: usize = 1_000;
 const BATCH_POINTS: u64 = 10_000;
 /// A range of this length is not halved.
 const MIN_RANGE: Duration = Duration::from_secs(2);
-/// A measurement is new for this long after tasks have begun to read it.
+/// A measurement is new for this long after tasks have begun to read it, or further series of it.
 const NEW_FOR: Duration = Duration::from_secs(30);
 
 /// The number of values of each field.
@@ -193,8 +193,9 @@ impl Check {
         }
         let since = ledger.since(&measurement)?;
         let Scope { times, is_thorough, seeks_unpushed, skipped, .. } = &self.scope;
-        let is_new = *seeks_unpushed && self.began.wall.since(since) < NEW_FOR;
-        let times = times.start.max(since)..if is_new { self.began.wall } else { times.end };
+        let new = since.max(ledger.widened(&measurement))..self.began.wall;
+        let is_new = *seeks_unpushed && new.end.since(new.start) < NEW_FOR;
+        let times = if is_new { new } else { times.start.max(since)..times.end };
         if times.is_empty() || skipped.contains(&measurement) {
             return None;
         }
@@ -253,7 +254,7 @@ impl Check {
             let series = self.empty_point(&query.measurement, tags.clone());
             let stored = by_series.remove(&SeriesKey::from_point(&series)).unwrap_or_default();
             let (had, missing): (Vec<_>, Vec<_>) =
-                stored.into_iter().partition(|point| ledger.has(point));
+                stored.into_iter().partition(|point| ledger.has(point) || ledger.was_unread(point));
 
             // A point that has arrived but isn't stored may be the copy of one that seems to be
             // missing, if the outputs of a writer round timestamps differently.

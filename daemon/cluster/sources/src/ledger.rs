@@ -46,6 +46,8 @@ pub(crate) enum Origin {
 pub(crate) struct Ledger {
     /// Since when tasks have been reading each measurement. `None` stands for all.
     wanted: BTreeMap<Option<Str>, Time>,
+    /// When tasks last began to read further series of each of those.
+    widened: BTreeMap<Option<Str>, Time>,
     /// Older points may have reached tasks in other ways, or were forgotten.
     complete_from: Time,
     /// Older points are not recorded.
@@ -69,6 +71,8 @@ struct Measurement {
 
 #[derive(Default)]
 struct Series {
+    /// When its first point was recorded.
+    added: Time,
     /// Each with the index of its field.
     tracks: Vec<(usize, Times)>,
     /// The time of the newest point that was pushed.
@@ -90,14 +94,26 @@ struct Reads {
 impl Ledger {
     pub(crate) fn set_wanted(&mut self, now: Time, names: &BTreeSet<Option<Str>>) {
         self.wanted.retain(|name, _| names.contains(name));
+        self.widened.retain(|name, _| names.contains(name));
         for name in names {
             self.wanted.entry(name.clone()).or_insert(now);
         }
     }
 
-    /// When tasks last began to read another measurement.
+    /// Notes that tasks may read further series of a measurement from now on.
+    pub(crate) fn widen(&mut self, now: Time, name: Option<Str>) {
+        self.widened.insert(name, now);
+    }
+
+    /// When tasks last began to read further series of a measurement.
+    pub(crate) fn widened(&self, name: &Str) -> Time {
+        let widened = self.widened.get(&Some(name.clone())).max(self.widened.get(&None));
+        widened.copied().unwrap_or_default()
+    }
+
+    /// When tasks last began to read another measurement, or further series.
     pub(crate) fn last_wanted(&self) -> Time {
-        self.wanted.values().copied().max().unwrap_or_default()
+        self.wanted.values().chain(self.widened.values()).copied().max().unwrap_or_default()
     }
 
     /// The time from which the points of a measurement are known. `None` if no task reads it.
@@ -180,6 +196,12 @@ impl Ledger {
         self.series(point).is_some_and(|series| series.has(point.time))
     }
 
+    /// True if a point is from a time in which no task seems to have read its series.
+    pub(crate) fn was_unread(&self, point: &Point) -> bool {
+        let widened = self.widened(&point.name);
+        point.time < widened && self.series(point).is_none_or(|series| widened <= series.added)
+    }
+
     /// True if a stored point may have been pushed with another timestamp.
     pub(crate) fn has_other_time(&self, point: &Point) -> bool {
         self.series(point).is_some_and(|series| Some(point.time) <= series.other_times_until)
@@ -250,7 +272,7 @@ impl Measurement {
         }
         let series = self.series.entry(SeriesKey::from_point(point)).or_insert_with(|| {
             self.size += SERIES_SIZE;
-            Series::default()
+            Series { added: now, ..Series::default() }
         });
         series.note_origin(now, origin, point.time);
 

@@ -81,6 +81,14 @@ impl Sources {
         }
     }
 
+    /// Call this when a task starts that reads a measurement, or all, of which other tasks read only
+    /// some series. The earlier points of its own series are not missing.
+    pub fn handle_more_series(&mut self, now: Time, dbrp: &Dbrp, measurement: Option<Str>) {
+        if let Some(database) = self.databases.get_mut(dbrp) {
+            database.checking.ledger.widen(now, measurement);
+        }
+    }
+
     fn checking(&mut self, dbrp: &Dbrp) -> &mut Checking {
         &mut self.databases.get_mut(dbrp).expect("only wanted databases are checked").checking
     }

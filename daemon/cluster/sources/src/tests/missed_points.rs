@@ -278,6 +278,16 @@ fn a_check_rereads_only_what_differs() {
 }
 
 #[test]
+fn the_past_of_a_series_that_no_task_has_read_is_not_missing() {
+    let mut site = Site::new(Way::Subscription, &[EACH_POINT]);
+    site.run(70, |_, _| {});
+    site.store(&(line("unread", 1, 62) + &line("steady", 1, 62)));
+    site.member.sources.handle_more_series(site.now().wall, &dbrp("d"), None);
+    site.run(250, |site, second| site.write(&line("unread", 0, second)));
+    assert_eq!(site.events(), ["steady CRITICAL"]);
+}
+
+#[test]
 fn a_dense_series_is_reread_only_around_its_loss() {
     let mut site = Site::new(Way::Subscription, &[EACH_POINT]);
     site.run(890, |site, second| {

@@ -153,8 +153,20 @@ impl Ingest {
         target: Target,
     ) {
         let mut routes = self.routes.write();
+        let mut partly_read = Vec::new();
+        for dbrp in dbrps {
+            let Some(read) = routes.index.matches(&dbrp.db, &dbrp.rp) else { continue };
+            let names = wanted.iter().map(|filter| &filter.measurement);
+            let names = names.filter(|name| read.measurement(name).is_none());
+            partly_read.extend(names.map(|name| (dbrp, (!name.is_empty()).then(|| name.clone()))));
+        }
         routes.index.insert(key, dbrps, wanted);
         routes.targets.insert(key, target);
+        drop(routes);
+
+        for (dbrp, measurement) in partly_read {
+            self.sources.write().handle_more_series(clock::now(), dbrp, measurement);
+        }
     }
 
     /// Like `connect`, for as long as the result lives.
