@@ -93,6 +93,35 @@ fn a_new_group_does_not_end_the_alert_of_another_one_with_the_same_id() {
 }
 
 #[test]
+fn a_new_group_does_not_end_the_alert_of_one_that_only_another_member_has_seen() {
+    let script = r#"stream|from().groupBy('k')
+        |alert().id('all').crit(lambda: "v" > 5).stateChangesOnly().topic('t')"#;
+    for returns in [true, false] {
+        let mut bench = Bench::start(script, &settings()).unwrap();
+        let before = bench.snapshot();
+        bench.write(&["m,k=a v=9 0"]);
+        bench.restore(&before, SnapshotOrigin::Peer);
+        for seconds in (10..=180).step_by(10) {
+            bench.clock = model::Time(0).plus(Duration::from_secs(seconds));
+            bench.write(&[&format!("m,k=b v=1 {seconds}000000000")]);
+            if returns {
+                bench.write(&[&format!("m,k=a v=9 {seconds}000000000")]);
+            }
+            // A group that never reports here stops counting once it's overdue.
+            let events = if returns || seconds < 120 { 1..=1 } else { 1..=2 };
+            assert!(events.contains(&bench.topics.raised.len()), "after {seconds}s");
+        }
+        let (_, last) = bench.topics.raised.last().unwrap();
+        assert_eq!(last.level, if returns { Level::Critical } else { Level::Ok });
+    }
+}
+
+#[test]
+fn groups_that_fire_with_the_same_id_and_level_need_no_correction() {
+    check(".id('all')", Always, "a9 b9 ? ? a9 b9 ? ? a9 b9 ? ? ? ?", &[]);
+}
+
+#[test]
 fn a_deadman_corrects_only_with_a_count_and_only_to_ok_if_it_is_fed_locally() {
     // Either the host is alive and the topic says that it's dead, or the other way round.
     for (agreement, is_alive, expected) in [

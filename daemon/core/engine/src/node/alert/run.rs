@@ -139,6 +139,7 @@ impl AlertNode {
     /// Judges a point and advances its alert. Unlike [`RunningNode::point`], this doesn't restart
     /// the timer of `.expire()`.
     pub(in crate::node) fn evaluate(&mut self, grouped: &GroupedPoint, out: &mut Out<'_>) {
+        self.restore_owner(grouped.view(), out);
         self.drop_overdue_groups(&grouped.group, grouped.point.time, out);
         self.among_groups(&grouped.group, |node| node.judge_point(grouped, out));
     }
@@ -239,6 +240,7 @@ impl RunningNode for AlertNode {
     fn batch(&mut self, batch: &Batch, out: &mut Out<'_>) {
         let Some(first) = views(batch).next() else { return };
         self.note_data(&batch.group, batch.tmax, out);
+        self.restore_owner(PointView { tags: batch.group.tags(), ..first }, out);
         self.drop_overdue_groups(&batch.group, batch.tmax, out);
         self.among_groups(&batch.group, |node| node.judge_batch(batch, first, out));
     }

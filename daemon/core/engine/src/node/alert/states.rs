@@ -156,7 +156,9 @@ impl States {
         // Two groups may share an alert id. A new group must not take over and end the alert of the
         // other one, which sends only changes and would not raise it again.
         let reads_topics = !has_level
-            && !node.other_owner(point, out).is_some_and(|owner| self.is_firing_or_pending(&owner));
+            && !node
+                .other_owner(point, out)
+                .is_some_and(|(owner, _)| self.is_firing_or_pending(&owner));
         let tracked = entry(&mut self.groups, &mut self.ids, point.group, id);
         tracked.has_level = true;
         if reads_topics {
@@ -191,6 +193,11 @@ impl States {
     /// The state of a group that determines its alert id.
     pub(super) fn of_group(&self, group: &Group) -> Option<&AlertState> {
         self.groups.get(group)?.slot.as_deref()
+    }
+
+    /// See [`Tracked::has_level`]. Only for a group that determines its alert id.
+    pub(super) fn has_level(&self, group: &Group) -> bool {
+        self.groups.get(group).is_some_and(|tracked| tracked.has_level)
     }
 
     /// True if the alert of this point has had newer data. Other alerts of its group do not count.

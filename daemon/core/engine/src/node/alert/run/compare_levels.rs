@@ -86,12 +86,18 @@ impl AlertNode {
     fn differing<'a>(&'a self, firing: &[TopicLevel<'a>]) -> Vec<(&'a str, &'a Group, Level)> {
         let mut unmatched: FxHashMap<_, _> =
             firing.iter().map(|alert| ((alert.group, alert.id), alert.level)).collect();
+        let by_id: FxHashMap<_, _> = firing.iter().map(|alert| (alert.id, alert.level)).collect();
         let mut differing = Vec::new();
         for (group, tracked) in self.states.iter() {
             let Some(state) = &tracked.slot else { continue };
             let Some(id) = state.values.id() else { continue };
-            let level = unmatched.remove(&(&*state.texts.group, &**id)).unwrap_or(Level::Ok);
-            if tracked.sent_level().is_some_and(|own| own != level) {
+            let own_event = unmatched.remove(&(&*state.texts.group, &**id));
+            let level = own_event.unwrap_or(Level::Ok);
+            // Another group with the same ID may have raised this level, or a higher one.
+            let is_covered = |own: Level| {
+                own_event.is_none() && by_id.get(&**id).is_some_and(|sent| own <= *sent)
+            };
+            if tracked.sent_level().is_some_and(|own| own != level && !is_covered(own)) {
                 differing.push((&**id, group, level));
             }
         }

@@ -3,12 +3,13 @@
 //! Often one group replaces another, because a tag holds a state such as `active=failed`. The old
 //! group never recovers. So it stops counting once it's overdue while another one reports.
 
-use alert::Level;
-use model::{Duration, Group, Time};
+use alert::{EventOrigin, Level};
+use model::{Duration, Fields, Group, Time};
 use rustc_hash::FxHashMap;
 
 use super::{AlertNode, Evaluator};
 use crate::graph::Out;
+use crate::message::PointView;
 use crate::node::alert::last_data::{LastData, MISSED_STEPS};
 
 /// A group is overdue after this time at the earliest.
@@ -93,12 +94,34 @@ impl Evaluator {
     fn may_share_ids(&self) -> bool {
         self.rules.state_changes_only && !self.templates.id_has_group
     }
+
+    pub(super) fn shared_key(&self, group: &Group) -> Option<u64> {
+        self.may_share_ids().then(|| self.templates.shared_key(group))?
+    }
 }
 
 impl AlertNode {
     fn shared_key(&self, group: &Group) -> Option<u64> {
-        let evaluator = &self.evaluator;
-        evaluator.may_share_ids().then(|| evaluator.templates.shared_key(group))?
+        self.evaluator.shared_key(group)
+    }
+
+    /// Call this before data is judged. If its ID is firing for a group that has had no data here,
+    /// as after a crash or when another member has got that data first, that group gets its state
+    /// from the topics. It then counts until it reports or is overdue.
+    #[inline]
+    pub(super) fn restore_owner(&mut self, point: PointView<'_>, out: &mut Out<'_>) {
+        if self.shared_key(point.group).is_none() || self.states.has_level(point.group) {
+            return;
+        }
+        let Some((owner, state)) = self.evaluator.other_owner(point, out) else { return };
+        let is_unseen = state.level != Level::Ok && !self.states.has_level(&owner);
+        if is_unseen && self.shared_key(&owner) == self.shared_key(point.group) {
+            let EventOrigin { name, tags, .. } = &state.origin;
+            let time = out.plausible(state.time);
+            let last = PointView { name, group: &owner, tags, fields: &Fields::empty(), time };
+            self.states.slot_mut(last, &self.evaluator, out);
+            self.note_level(&owner);
+        }
     }
 
     /// The highest level of the other groups that have the ID of this one.

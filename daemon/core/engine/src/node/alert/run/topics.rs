@@ -55,21 +55,22 @@ impl Evaluator {
         }
     }
 
-    /// The other group of this node that has raised the last event with the id of this data, if
-    /// the node sends only changes.
+    /// The other group of this node that has raised the last event with the id of this data, and
+    /// its state there. Returns `None` unless the node sends only changes.
     pub(in crate::node::alert) fn other_owner(
         &self,
         point: PointView<'_>,
         out: &Out<'_>,
-    ) -> Option<Group> {
-        let may_have_one = self.rules.state_changes_only && self.positions.is_some();
-        if !may_have_one {
+    ) -> Option<(Group, EventState)> {
+        let may_have_one = self.positions.is_some() || self.shared_key(point.group).is_some();
+        if !(self.rules.state_changes_only && may_have_one) {
             return None;
         }
-        let topic = self.topics().next()?;
-        let origin = self.topic_state(topic, &self.id(point), out)?.origin;
-        let is_other = origin.source == self.source && *origin.group != point.group.id();
-        is_other.then(|| Group::new(point.group.dimensions(), &origin.name, &origin.tags))
+        let state = self.topic_state(self.topics().next()?, &self.id(point), out)?;
+        let EventOrigin { source, group, name, tags, .. } = &state.origin;
+        let is_other = *source == self.source && **group != point.group.id();
+        let owner = is_other.then(|| Group::new(point.group.dimensions(), name, tags))?;
+        Some((owner, state))
     }
 
     /// Reads the state of an id. An alert without origin, as after an import, becomes this node's,
