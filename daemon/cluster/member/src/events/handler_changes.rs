@@ -221,6 +221,7 @@ impl Events {
         }
         let reporter = self.group_messages.reporter();
         let report = reporter.report(GroupKey::new(&name.topic, &name.handler, id));
+        let may_be_open = report.is_some_and(|report| report.level() != Level::Ok);
         let certain = report.filter(|report| !report.is_uncertain);
         let reported = certain.map_or(Level::Ok, Report::level);
         if change.resends(state, reported) && !alert.is_level_waiting() {
@@ -231,6 +232,9 @@ impl Events {
                 self.order.introductions.add(self.now.elapsed, &event, &name.handler);
             }
             self.enqueue(&Arc::new(event), vec![name.handler.clone()], None);
+            if may_be_open && !change.has_new_receiver() {
+                self.dedup.note_uncertain(queue);
+            }
         } else if change.adopts(state) && is_told {
             // A waiting event that doesn't begin its alert follows one that the receiver has.
             // Otherwise, the alert is older than the handler or than the task's last edit. Only a

@@ -46,6 +46,20 @@ fn a_handler_that_gains_notify_after_an_edit_of_the_rule_still_ends_the_incident
 }
 
 #[test]
+fn a_handler_that_loses_notify_still_ends_an_incident_that_may_be_open() {
+    let mut world = firing(1, "post a notify", Level::Ok);
+    world.outcome = Outcome::Unanswered { text: "timeout".into() };
+    raise(&mut world, "x", Critical);
+    refuse(&mut world);
+    world.run(MINUTE);
+    define(&mut world, 0, "h", "post a");
+    raise(&mut world, "x", Level::Ok);
+    world.run(Duration::from_hours(2));
+    accept_after_probe(&mut world);
+    assert_eq!(sent(&mut world), "x OK to a");
+}
+
+#[test]
 fn a_move_ends_an_alert_whose_recovery_has_waited_since_before_notify() {
     let mut world = firing(1, "post a", Critical);
     refuse(&mut world);
