@@ -25,6 +25,9 @@ const BACKUPS: [&str; 5] = ["bak", "disabled", "old", "orig", "tmp"];
 /// The folder in which the scripts and handlers that only tests use are kept.
 const TESTS: &str = "tests";
 
+/// The folder in which people expect silences to be read.
+const SILENCES: &str = "silences";
+
 /// A file that looks like a definition, but isn't read.
 #[derive(Debug)]
 pub struct Stray {
@@ -40,6 +43,7 @@ enum Content {
     Script,
     Task,
     Handler,
+    Silence,
 }
 
 /// Returns the stray files in and below a folder of definitions, sorted.
@@ -109,7 +113,10 @@ impl Content {
             Ok(document) => vec![document],
             Err(_) => yaml::parse_all(&text, Limit::Definition).ok()?,
         };
-        documents.iter().find_map(Self::of_document)
+        let is_among_silences = path.parent().is_some_and(|folder| folder.ends_with(SILENCES));
+        let is_silence =
+            is_among_silences && documents.iter().any(|one| one.get("match").is_some());
+        documents.iter().find_map(Self::of_document).or(is_silence.then_some(Self::Silence))
     }
 
     fn of_document(document: &Yaml) -> Option<Self> {
@@ -127,6 +134,7 @@ impl Content {
             Self::Script if is_among_templates => TEMPLATES,
             Self::Script | Self::Task => TASKS,
             Self::Handler => HANDLERS,
+            Self::Silence => SILENCES,
         }
     }
 
@@ -135,6 +143,11 @@ impl Content {
             Self::Script => ("script", ".tick"),
             Self::Task => ("task", ".yaml or .json"),
             Self::Handler => ("handler", ".yaml or .json"),
+            Self::Silence => {
+                return "this file looks like a silence, but isn't read: create it with `kapacitor \
+                        silence add`, and rename the file to end in .disabled"
+                    .to_owned();
+            }
         };
         let remedy = if place.starts_with(subfolder) {
             format!("rename it to end in {extensions}")
@@ -192,6 +205,7 @@ mod tests {
             ("handlers/a.tick", SCRIPT, TASKS, "move it to tasks/,"),
             ("templates/a.yaml", TASK, TASKS, "move it to tasks/,"),
             ("a.tick.txt", SCRIPT, TASKS, "move it to tasks/ and rename it"),
+            ("silences/a.yaml", "match: [host=a]", SILENCES, "`kapacitor silence add`"),
         ] {
             let found = strays_among(&[(name, text)]);
             let [stray] = &found[..] else { panic!("{name}: {found:?}") };
