@@ -125,7 +125,7 @@ class WayMember(Member):
         self.restarted_at = 0  # seconds since 1970
 
     def pass_on(self, request: Request) -> Reply:
-        """Stands between the subscription and the member, and fails the write that is to be lost."""
+        """Stands between the subscription and the member, and fails the write to be lost."""
         if b'%s=' % LOST.encode() in request.body:
             return Reply(503)
         with contextlib.closing(http.client.HTTPConnection(self.address)) as connection:

@@ -143,7 +143,7 @@ fn explain_no_break_space(text: &str, error: SyntaxError) -> SyntaxError {
     let column = text[..offset].chars().rev().take_while(|c| *c != '\n').count() + 1;
     let message =
         format!("found a no-break space at line {line} column {column}: use an ordinary space");
-    let position = Some(Position { line, column, offset });
+    let position = Some(Position { offset, line, column });
     SyntaxError { message, position, is_from_parser: false }
 }
 

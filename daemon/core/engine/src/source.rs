@@ -311,7 +311,7 @@ impl Sources {
             }
             if let Some(source) = all.get_mut(&series) {
                 source.has_siblings = true;
-                source.whole = Some(group).filter(|_| self.groupings.len() == 1);
+                source.whole = (self.groupings.len() == 1).then_some(group);
             }
             if let Some(whole) = all.get_mut(&group) {
                 whole.add(point.time, now, self.lateness);
