@@ -120,9 +120,14 @@ fn password(call: &Call) -> Result<(String, String), Failure> {
         Some(path) => file::read_at_most(Path::new(path), MAX_PASSWORD_FILE_BYTES)?,
         None => return generate().map(|password| (password.clone(), password + "\n")),
     };
-    match text.trim_end_matches(['\r', '\n']) {
-        "" => Err("the password is empty".to_owned().into()),
-        password => Ok((password.to_owned(), String::new())),
+    Ok((parse_password(&text)?.to_owned(), String::new()))
+}
+
+/// On Windows, `echo secret > file` writes a space after the password.
+fn parse_password(text: &str) -> Result<&str, String> {
+    match text.trim_end() {
+        "" => Err("the password is empty".to_owned()),
+        password => Ok(password),
     }
 }
 
@@ -138,4 +143,15 @@ fn generate() -> Result<String, Failure> {
 
 fn announcement(shown: &str) -> &'static str {
     if shown.is_empty() { "." } else { ". The generated password won't be shown again." }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn whitespace_at_the_end_of_a_file_is_not_part_of_the_password() {
+        assert_eq!(parse_password("open sesame \r\n\r\n"), Ok("open sesame"));
+        assert!(parse_password(" \n").is_err());
+    }
 }
