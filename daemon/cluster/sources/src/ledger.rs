@@ -263,12 +263,6 @@ impl Ledger {
         let mut all = self.measurements.values().flat_map(|known| known.series.values());
         all.any(|series| series.needs_polls(now))
     }
-
-    /// True if a series has been read, and has yet to be pushed.
-    pub(crate) fn has_unpushed(&self) -> bool {
-        let mut all = self.measurements.values().flat_map(|known| known.series.values());
-        all.any(|series| series.reads.is_some() && series.pushed.is_none())
-    }
 }
 
 impl Measurement {

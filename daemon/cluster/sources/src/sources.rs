@@ -25,7 +25,7 @@ use self::local_failure::LocalFailure;
 pub use self::polls::PollTarget;
 use self::polls::Polling;
 use self::probes::Probing;
-use self::surveys::Survey;
+use self::surveys::{Listing, Survey};
 use crate::ledger::Origin;
 use crate::received::{Received, Transport};
 use crate::server::Server;
@@ -100,6 +100,7 @@ struct Database {
     servers: Vec<Str>,
     /// When InfluxDB was last known to have all pushed measurements, unless that is long ago.
     last_stored: Option<Instant>,
+    listing: Listing,
     probing: Probing,
     polling: Option<Polling>,
     checking: Checking,
@@ -182,6 +183,7 @@ impl Sources {
                 wanted_since: since,
                 servers: Vec::new(),
                 last_stored: None,
+                listing: Listing::Usual,
                 probing: Probing::default(),
                 polling: None,
                 checking: Checking::default(),

@@ -370,13 +370,9 @@ impl Sources {
         let old_errors = std::mem::take(&mut polling.errors);
         // A database that is merely quiet still depends on polls. Otherwise a member that restarts
         // with wrong credentials would neither poll nor notice what it misses.
-        let ledger = &database.checking.ledger;
-        let is_needed = !outcome.poll.is_pushed || ledger.needs_polls(began.wall);
+        let is_needed = !outcome.poll.is_pushed || database.checking.ledger.needs_polls(began.wall);
         polling.end_poll(now, outcome, is_needed);
-        // Polls may have begun just before the first push. Pushed series must not wait for them.
-        let is_needed = is_needed
-            || !polling.errors.is_empty()
-            || (began.wall < polling.needed_until && ledger.has_unpushed());
+        let is_needed = began.wall < polling.needed_until;
         log.end_poll(&dbrp, EndedPoll { began: began.into(), is_needed });
 
         let mut new_errors = polling.errors.clone();

@@ -8,6 +8,7 @@ use std::time::Duration;
 use member::{Instant, Now};
 use model::{Dbrp, Str, Time};
 
+use super::polls::IN_BUFFER;
 use super::{Notice, Output, Sources};
 use crate::{Catalog, SurveyError};
 
@@ -19,6 +20,16 @@ const MIN_PAUSE: Duration = Duration::from_millis(500);
 
 /// The measurements that have to be stored for each database that has no subscription.
 type Needs = BTreeMap<Dbrp, Vec<Str>>;
+
+/// What the surveys have shown of a database that tasks read.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Listing {
+    /// No survey has missed it.
+    Usual,
+    Missing,
+    /// It was missing until this time.
+    Appeared(Instant),
+}
 
 /// The latest survey of all InfluxDBs.
 #[derive(Default)]
@@ -77,12 +88,31 @@ impl Sources {
         self.survey.ended = Some(now.into());
         self.store_survey(now.wall, name, result);
 
-        let is_complete = self.survey.open == 0
-            && !self.survey.has_failed
-            && self.survey.needs.iter().all(|(dbrp, names)| self.stores(dbrp, names));
-        if is_complete {
+        let is_complete = self.survey.open == 0 && !self.survey.has_failed;
+        self.update_listings(now.into(), is_complete);
+        if is_complete && self.survey.needs.iter().all(|(dbrp, names)| self.stores(dbrp, names)) {
             self.survey.interval = MAX_INTERVAL;
         }
+    }
+
+    /// Only a complete survey shows that a database is missing.
+    fn update_listings(&mut self, now: Instant, is_complete: bool) {
+        for dbrp in self.survey.needs.keys() {
+            let is_stored = self.stores(dbrp, &[]);
+            let Some(database) = self.databases.get_mut(dbrp) else { continue };
+            if !is_stored && is_complete {
+                database.listing = Listing::Missing;
+            } else if is_stored && database.listing == Listing::Missing {
+                database.listing = Listing::Appeared(now);
+            }
+        }
+    }
+
+    /// True if InfluxDB has only just got this database. Its first points may still be waiting in
+    /// the writer's other output.
+    pub(super) fn has_just_appeared(&self, now: Instant, dbrp: &Dbrp) -> bool {
+        let listing = self.databases.get(dbrp).map(|database| database.listing);
+        matches!(listing, Some(Listing::Appeared(at)) if now < at + IN_BUFFER)
     }
 
     fn store_survey(&mut self, now: Time, name: &Str, result: Result<Catalog, SurveyError>) {
