@@ -134,7 +134,7 @@ fn a_rebuilt_member_keeps_its_users_and_revives_no_deleted_rule() {
     members[0].define_post_handler("kapacitor", "ops", &problems.url("/")).expect("defined");
     page(&members, &pager, "a", &["a"]);
 
-    for (safe, has_user) in [(own_backup, true), (other_backup, false)] {
+    for safe in [own_backup, other_backup] {
         let before = members[1].id();
         follow_section(REBUILD, &mut members[1], &safe);
         assert_ne!(members[1].id(), before);
@@ -146,7 +146,8 @@ fn a_rebuilt_member_keeps_its_users_and_revives_no_deleted_rule() {
             assert_eq!(tasks(member), ["cpu", "later"]);
             assert_eq!(member.handlers("cpu"), Ok(vec!["pager".to_owned()]));
         }
-        assert_eq!(members[1].json("/users/ann").is_ok(), has_user);
+        // Users are shared, so the cluster has her even if the backup doesn't.
+        members[1].json("/users/ann").expect("the member has her");
     }
     page(&members, &pager, "b", &["a", "b"]);
     assert!(problems.alerts().iter().all(|alert| !alert.id.starts_with("restored")));
