@@ -84,7 +84,8 @@ fn neither_stray_writes_nor_a_late_database_lose_points_and_a_dropped_one_is_a_p
     let mut member = influxdb.member(TOKEN);
     member.run();
     member.write("cpu,host=by-hand v=1,n=1i").expect("accepted");
-    member.define("hot", &format!("{CPU}{HOT}{EVENT}"));
+    // A rule that sends only changes would find the point as a last value, before any poll.
+    member.define("hot", &format!("{CPU}{HOT}{EVENT}").replace(".stateChangesOnly()", ""));
 
     // By the time that polling begins, this point is older than the usual overlap.
     let time =
