@@ -263,6 +263,12 @@ impl Ledger {
         let mut all = self.measurements.values().flat_map(|known| known.series.values());
         all.any(|series| series.needs_polls(now))
     }
+
+    /// True if every series has been pushed at least once.
+    pub(crate) fn are_all_pushed(&self) -> bool {
+        let mut all = self.measurements.values().flat_map(|known| known.series.values());
+        all.all(|series| series.pushed.is_some())
+    }
 }
 
 impl Measurement {

@@ -82,10 +82,7 @@ impl Sources {
 
     /// True if InfluxDB has this database, but neither it nor a writer sends its points.
     pub fn needs_polling(&self, now: Instant, dbrp: &Dbrp) -> bool {
-        !self.has_subscription(dbrp)
-            && self.stores(dbrp, &[])
-            && !self.is_pushed(now, dbrp)
-            && !self.has_just_appeared(now, dbrp)
+        !self.has_subscription(dbrp) && self.stores(dbrp, &[]) && !self.is_pushed(now, dbrp)
     }
 
     /// True if a write for all members must be refused, so that its writer moves to another one.

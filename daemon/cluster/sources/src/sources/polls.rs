@@ -298,7 +298,13 @@ impl Sources {
             return;
         }
         let is_pushed = self.is_pushed(now.into(), dbrp);
-        if is_pushed && polling.needed_until <= now.wall {
+        // InfluxDB can list a new database just before its first push. Timers must not keep waiting
+        // for the polls that this has started.
+        let was_premature = polling.has_polled
+            && polling.errors.is_empty()
+            && self.has_just_appeared(now.into(), dbrp)
+            && self.databases[dbrp].checking.ledger.are_all_pushed();
+        if is_pushed && (was_premature || polling.needed_until <= now.wall) {
             self.stop_polling(dbrp, log);
             self.notify(Notice::PollingEnded(dbrp.clone()));
             return;

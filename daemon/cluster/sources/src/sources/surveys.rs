@@ -8,7 +8,6 @@ use std::time::Duration;
 use member::{Instant, Now};
 use model::{Dbrp, Str, Time};
 
-use super::polls::IN_BUFFER;
 use super::{Notice, Output, Sources};
 use crate::{Catalog, SurveyError};
 
@@ -17,6 +16,8 @@ const MIN_INTERVAL: Duration = Duration::from_secs(1);
 const MAX_INTERVAL: Duration = Duration::from_mins(1);
 /// Surveys are at least this far apart, however often the needs of tasks change.
 const MIN_PAUSE: Duration = Duration::from_millis(500);
+/// A database counts as new for this long after a survey has found it.
+const NEW_FOR: Duration = Duration::from_mins(1);
 
 /// The measurements that have to be stored for each database that has no subscription.
 type Needs = BTreeMap<Dbrp, Vec<Str>>;
@@ -108,11 +109,10 @@ impl Sources {
         }
     }
 
-    /// True if InfluxDB has only just got this database. Its first points may still be waiting in
-    /// the writer's other output.
+    /// True if InfluxDB has only just got this database.
     pub(super) fn has_just_appeared(&self, now: Instant, dbrp: &Dbrp) -> bool {
         let listing = self.databases.get(dbrp).map(|database| database.listing);
-        matches!(listing, Some(Listing::Appeared(at)) if now < at + IN_BUFFER)
+        matches!(listing, Some(Listing::Appeared(at)) if now < at + NEW_FOR)
     }
 
     fn store_survey(&mut self, now: Time, name: &Str, result: Result<Catalog, SurveyError>) {
