@@ -6,7 +6,7 @@ use std::sync::Arc;
 use app::App;
 use app::handler_tests::HANDLER_TESTS;
 use app::status::doctor::{CHECK, Checks};
-use app::status::problems::{PROBLEMS, Problems};
+use app::status::problems::{PROBLEMS, Problems, SIDELOAD_FILES};
 use axum::Router;
 use axum::body::{Body, Bytes};
 use axum::extract::{ConnectInfo, Extension, State};
@@ -226,6 +226,10 @@ impl Port {
             }
             INCIDENT_DETAILS => json!(app.services.history.read_details(parse(&json)?).await),
             HANDLER_TESTS => json!(app.handler_tests.own()),
+            SIDELOAD_FILES => {
+                let source: u64 = parse(&json)?;
+                json!(app.sideloads.digests().get(&source).map(|digest| &digest.files))
+            }
             LIVE => inspect::live::answer(&app.tasks, parse(&json)?).await,
             HAS_TASK => json!(app.tasks.task(&parse::<String>(&json)?).is_some()),
             END_ALERTS => {

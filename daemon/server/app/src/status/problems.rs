@@ -19,6 +19,7 @@ mod partitions;
 mod refused_writes;
 mod routing;
 mod share;
+mod sideloads;
 mod silent_databases;
 mod storage;
 
@@ -38,6 +39,7 @@ use platform::system::clock;
 use rules::tasks::errors::TaskProblem;
 use serde::{Deserialize, Serialize};
 pub use share::PROBLEMS;
+pub use sideloads::SIDELOAD_FILES;
 
 use crate::App;
 
@@ -118,6 +120,9 @@ struct ProblemSummary {
     /// True if one of this member's running tasks has had data.
     #[serde(default)]
     has_data: bool,
+    /// The hash of each `sideload` source that this member uses, by the hash of its name.
+    #[serde(default)]
+    sideloads: BTreeMap<u64, u64>,
 }
 
 /// The problems of all members, as far as this one knows.
@@ -140,6 +145,8 @@ struct ProblemList {
     halted: BTreeMap<Str, (Halt, Time)>,
     /// See [`ProblemSummary::has_data`].
     has_data: bool,
+    /// See [`ProblemSummary::sideloads`].
+    sideloads: BTreeMap<u64, u64>,
     others: BTreeMap<MemberId, ProblemSummary>,
     /// The time of another member's last delivery for each handler that failed here.
     delivered_by_others: BTreeMap<String, Time>,
@@ -280,6 +287,7 @@ impl ProblemList {
             delivered: self.delivered.clone(),
             halted,
             has_data: self.has_data,
+            sideloads: self.sideloads.clone(),
         }
     }
 

@@ -26,6 +26,9 @@ pub(super) const POLL_RETRY: Duration = Duration::from_secs(15);
 /// Long enough to restart or upgrade a member.
 pub(super) const RESTART: Duration = Duration::from_secs(90);
 
+/// Long enough to copy a file to every member, and for each to notice it.
+const FILE_COPY: Duration = Duration::from_secs(30);
+
 /// An invalid line is a problem for this long. A writer that has a fault repeats it.
 const INVALID_LINE_SHOWN: Duration = Duration::from_mins(10);
 
@@ -84,7 +87,7 @@ const fn kind(name: &'static str, delay: Duration, find: Find) -> ProblemKind {
 }
 
 /// All kinds, the worst first.
-pub(super) const KINDS: [ProblemKind; 44] = [
+pub(super) const KINDS: [ProblemKind; 45] = [
     kind(RESTORED, Duration::ZERO, restored),
     kind(RECEIVER, RETRY, receivers),
     kind(MUTED, Duration::ZERO, super::routing::mutings),
@@ -124,6 +127,7 @@ pub(super) const KINDS: [ProblemKind; 44] = [
     kind("options", Duration::ZERO, options),
     kind("file", Duration::ZERO, files),
     kind("two-sources", Duration::ZERO, two_sources),
+    kind("sideload", FILE_COPY, super::sideloads::find),
     kind("logins", Duration::ZERO, logins),
     kind("users", Duration::ZERO, users),
     kind("waiting-points", RETRY, waiting_points),

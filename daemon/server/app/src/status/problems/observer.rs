@@ -30,6 +30,7 @@ use super::losses::{Loss, Losses};
 use super::member_facts::{MemberFacts, connectivity, missing_tasks};
 use super::partitions::Partitions;
 use super::routing::find_contradictions;
+use super::sideloads::{Difference, SideloadWatch};
 use super::silent_databases::Traffic;
 use super::{Halt, Problems};
 use crate::App;
@@ -69,6 +70,7 @@ pub(super) struct Observation<'a> {
     /// Pairs of members with different time zones.
     pub(super) zones: Vec<[(Str, String); 2]>,
     pub(super) cpu: Option<Shortage>,
+    pub(super) sideloads: Vec<Difference>,
     pub(super) audit: &'a Audit,
 }
 
@@ -173,6 +175,7 @@ pub(super) struct Observer {
     partitions: Partitions,
     heartbeat: Heartbeat,
     cpu: CpuWatch,
+    sideloads: SideloadWatch,
     audit: Arc<Audit>,
     /// The earliest time for the next audit, if a task has changed.
     earliest_audit: Instant,
@@ -195,6 +198,7 @@ impl Observer {
             partitions: Partitions::default(),
             heartbeat: Heartbeat::default(),
             cpu: CpuWatch::default(),
+            sideloads: SideloadWatch::default(),
             audit: Arc::default(),
             earliest_audit: soon,
             next_audit: soon,
@@ -250,6 +254,7 @@ impl Observer {
         }
 
         self.follow_partitions().await?;
+        let sideloads = self.sideloads.check(&self.app, &self.problems).await;
 
         let app = &*self.app;
         let audit = &*self.audit;
@@ -270,6 +275,7 @@ impl Observer {
             skews,
             zones,
             cpu,
+            sideloads,
             audit,
         };
 
