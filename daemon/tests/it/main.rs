@@ -45,6 +45,7 @@ mod restart;
 mod selector;
 mod server;
 mod shared_definitions;
+mod silence_files;
 mod silence_form;
 mod silences;
 mod statistics;

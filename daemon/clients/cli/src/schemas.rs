@@ -6,6 +6,7 @@
 //! `kapacitor/test/schema.rs`.
 
 mod handler;
+mod silence;
 mod task;
 
 use std::collections::BTreeSet;

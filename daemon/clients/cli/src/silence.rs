@@ -135,6 +135,9 @@ async fn extend(call: Call) -> CommandResult {
     let [id, length] = call.exactly("Must provide a silence ID and a duration")?;
     let length = dates::duration(length)?;
     let end = find(&call, id).await?.end.plus(length);
+    if end == Silence::NEVER {
+        return Ok("The silence has no end.\n".to_owned().into());
+    }
     let edit = SilenceEdit { end: Some(end), author: author(&call), ..SilenceEdit::default() };
     call.client()?.edit_silence(id, &edit).await?;
     Ok(format!("The silence now ends at {}.\n", local_time(&call, end)).into())
@@ -192,6 +195,9 @@ fn author(call: &Call) -> String {
 }
 
 fn local_time(call: &Call, time: Time) -> String {
+    if time == Silence::NEVER {
+        return "never".to_owned();
+    }
     dates::reformat(&time.to_string(), "%Y-%m-%d %H:%M %Z", &call.environment.zone)
 }
 
@@ -237,8 +243,9 @@ fn state(silence: &Silence, now: Time) -> &'static str {
 async fn end(call: Call) -> CommandResult {
     let [given] = call.exactly("Must provide the ID of the silence to end")?;
     let client = call.client()?;
-    // A whole ID also works for someone who may end silences, but not list them.
-    let is_whole = given.len() >= ID_LENGTH;
+    // A whole ID also works for someone who may end silences, but not list them. That of a set's
+    // silence has two colons.
+    let is_whole = given.len() >= ID_LENGTH && given.matches(':').count() != 1;
     let silences = if is_whole { Vec::new() } else { client.get_list(&["silences"], &[]).await? };
     client.delete(&["silences", complete_id(given, &silences)?]).await?;
     Ok(Output::default())

@@ -1,6 +1,7 @@
 //! A folder of definitions, as the load directory and `kapacitor apply` have it: its layout, and
 //! what its files mean.
 
+mod silence;
 mod stray;
 mod walk;
 
@@ -12,6 +13,7 @@ use notify::HandlerError;
 use serde::Deserialize as _;
 use serde_json::{Map, Value as Json, json};
 
+pub use self::silence::{NEEDS_SET, SILENCE_KEYS, SilenceFile, parse_silence};
 pub use self::stray::{Stray, strays, unread_files};
 pub use self::walk::{Unreadable, confine, walk};
 use crate::definition::{InvalidDefinition, TASK_KEYS, TaskRequest, check_keys};
@@ -21,12 +23,17 @@ use crate::{document, handler_values, lost_value};
 pub const TEMPLATES: &str = "templates";
 pub const TASKS: &str = "tasks";
 pub const HANDLERS: &str = "handlers";
+pub const SILENCES: &str = "silences";
+
+/// The file that holds the name of the set.
+pub const SET_FILE: &str = "set-name";
 
 /// The subfolders, and the extensions of the files that are read from them, in any case.
-pub const SUBFOLDERS: [(&str, &[&str]); 3] = [
+pub const SUBFOLDERS: [(&str, &[&str]); 4] = [
     (TEMPLATES, &["tick"]),
     (TASKS, &["tick", "yaml", "yml", "json"]),
     (HANDLERS, &["yaml", "yml", "json"]),
+    (SILENCES, &["yaml", "yml", "json"]),
 ];
 
 /// True if the subfolder takes files with the extension of `file`.
@@ -76,7 +83,8 @@ pub fn locate(file: &Path) -> Option<(PathBuf, &'static str)> {
     let file = path::absolute(file).ok()?;
     // The names of the folders above a folder of definitions, or above a checkout, mean nothing.
     let is_top = |folder: &Path| {
-        [TEMPLATES, TASKS, HANDLERS, ".git"].iter().any(|name| folder.join(name).exists())
+        let names = SUBFOLDERS.into_iter().map(|(name, _)| name);
+        names.chain([".git"]).any(|name| folder.join(name).exists())
     };
     let mut folders = file.ancestors().skip(1).take_while(|folder| !is_top(folder));
     let (root, name) = folders.find_map(|folder| folder.parent().zip(subfolder_named(folder)))?;

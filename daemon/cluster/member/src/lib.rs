@@ -46,6 +46,6 @@ pub use persist::{
 };
 pub use stall::StallDetector;
 pub use view::{
-    Callee, ClusterView, Cut, MemberView, NextSource, PeerSync, Readiness, ReplicationView,
-    SharedId, TaskRun, TaskView, TopicView,
+    Callee, ClusterView, Cut, MemberView, NextSource, OlderMember, PeerSync, Readiness,
+    ReplicationView, SharedId, TaskRun, TaskView, TopicView,
 };

@@ -64,6 +64,15 @@ pub struct PeerSync {
     pub equal: bool,
 }
 
+/// A member that may lack the [behaviour](rpc::TaskList::BEHAVIOUR) of this release.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct OlderMember {
+    /// The address of its API.
+    pub api: Str,
+    /// False if it has announced nothing since this member started.
+    pub is_certain: bool,
+}
+
 /// Another member, with everything needed to call it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Callee {

@@ -32,7 +32,10 @@ pub struct TaskList {
 impl TaskList {
     /// Counts the releases that have changed which events a task raises, or the keys that receivers
     /// see. Such a change starts once all members that are up announce it.
-    pub const BEHAVIOUR: u32 = 1;
+    ///
+    /// 1. Rules that share a default ID have separate alerts.
+    /// 2. Rolling aggregates, overrides, arithmetic on times and silence sets.
+    pub const BEHAVIOUR: u32 = 2;
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -81,4 +81,5 @@ pub use selector::{
 };
 pub use silence::edit::{EditedSilence, SilenceEdit};
 pub use silence::release::{Release, ReleaseReason, refresh_held, release};
+pub use silence::set::SetSilence;
 pub use silence::{InvalidSilence, Silence, Silences};

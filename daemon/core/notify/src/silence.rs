@@ -2,6 +2,7 @@
 
 pub(crate) mod edit;
 pub(crate) mod release;
+pub(crate) mod set;
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -69,6 +70,12 @@ impl Silence {
 
     /// How long a recurring silence lasts, unless its author chooses a length.
     pub const RECURRING_LENGTH: Duration = Duration::from_secs(52 * 7 * 24 * 3600);
+
+    /// The end of a silence that recurs until someone ends it.
+    pub const NEVER: Time = Time(i64::MAX);
+
+    /// The largest silence, in bytes of JSON.
+    pub const MAX_BYTES: usize = 8 << 10;
 
     /// # Errors
     /// If the selector is invalid or costly, a period is invalid, only recoveries are selected, a

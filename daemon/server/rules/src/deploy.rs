@@ -11,6 +11,7 @@ pub mod handler;
 pub mod load_directory;
 pub mod managed;
 pub mod notes;
+pub mod older_members;
 mod plan;
 pub mod ready;
 pub mod restore_backup;

@@ -10,7 +10,7 @@ use std::path::Path;
 
 use anstyle::Style;
 use client::apply::{ApplyRequest, Change};
-use client::folder::{self, HANDLERS, SUBFOLDERS, Stray};
+use client::folder::{self, HANDLERS, SET_FILE, SUBFOLDERS, Stray};
 use client::secrets;
 use similar::TextDiff;
 
@@ -25,10 +25,11 @@ pub(crate) const COMMAND: Command = Command {
     name: "apply",
     arguments: "<directory>",
     about: "Deploys a directory of rules and handlers and prints the changes.\n\
-            Reads the templates, tasks and handlers subdirectories. If any file is invalid, \
-            nothing is\n\
-            changed. To use -prune, name this set of definitions in a file called set-name in the \
-            directory.\n\
+            Reads the templates, tasks, handlers and silences subdirectories. If any file is \
+            invalid, nothing\n\
+            is changed. To use silences or -prune, name this set of definitions in a file called \
+            set-name.\n\
+            A silence of this set ends when its file is gone, even without -prune.\n\
             In a handler's options, ${NAME} is replaced with the value of KAPACITOR_SECRET_NAME, \
             or with the\n\
             contents of the file named by KAPACITOR_SECRET_NAME_FILE.",
@@ -55,9 +56,6 @@ pub(crate) const COMMAND: Command = Command {
     run: |call| Box::pin(run(call)),
 };
 
-/// The file that holds the name of the set.
-const SET_FILE: &str = "set-name";
-
 async fn run(call: Call) -> CommandResult {
     let [dir] = call.exactly("Must provide the path to a directory.")?;
     let is_on = |flag| call.line.is_on(flag);
@@ -76,7 +74,7 @@ async fn run(call: Call) -> CommandResult {
     };
     if request.files.is_empty() && !is_on("allow-empty") {
         return Err(format!(
-            "{dir} has no definitions in templates, tasks or handlers: check the path, or use -allow-empty"
+            "{dir} has no definitions in templates, tasks, handlers or silences: check the path, or use -allow-empty"
         )
         .into());
     }
@@ -178,12 +176,18 @@ fn read(dir: &Path) -> Result<ApplyRequest, String> {
             request.files.insert(name, file::read(&path.to_string_lossy())?);
         }
     }
-    let set_file = dir.join(SET_FILE);
-    if !set_file.symlink_metadata().is_err_and(|error| error.kind() == ErrorKind::NotFound) {
-        folder::confine(dir, &set_file)?;
-        request.set = file::read(&set_file.to_string_lossy())?.trim().into();
-    }
+    request.set = read_set_name(dir)?;
     Ok(request)
+}
+
+/// Returns an empty name if the folder has none.
+pub(super) fn read_set_name(dir: &Path) -> Result<String, String> {
+    let path = dir.join(SET_FILE);
+    if path.symlink_metadata().is_err_and(|error| error.kind() == ErrorKind::NotFound) {
+        return Ok(String::new());
+    }
+    folder::confine(dir, &path)?;
+    Ok(file::read(&path.to_string_lossy())?.trim().to_owned())
 }
 
 /// The error has a line for each file that looks like a definition, but would not be sent.

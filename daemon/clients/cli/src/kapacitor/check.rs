@@ -1,5 +1,5 @@
-//! `kapacitor check PATH…`: finds the errors in scripts, task files, handler files and Kubernetes
-//! resources that no configuration can mend.
+//! `kapacitor check PATH…`: finds the errors in scripts, task, handler and silence files, and
+//! Kubernetes resources that no configuration can mend.
 //!
 //! A resource says what it is. For other files, the name of their folder does, as for
 //! `kapacitor apply`. A script in any other folder is a template if it has a var without a value,
@@ -19,23 +19,22 @@ use std::sync::Arc;
 
 use anstyle::Style;
 use client::definition::{InvalidDefinition, TaskRequest};
-use client::folder::{self, HANDLERS, TASKS, TEMPLATES, Unreadable};
+use client::folder::{self, HANDLERS, NEEDS_SET, SILENCES, TASKS, TEMPLATES, Unreadable};
 use model::Dbrp;
 use tick::{Diagnostic, Var};
 
 use super::import::counted;
-use super::{compile, error_excerpt, find_files, handler_file, manifest};
+use super::{apply, compile, error_excerpt, find_files, handler_file, manifest};
 use crate::command::{Call, Command, CommandResult, Failure, Output};
-use crate::file;
 use crate::terminal::{GREEN, PLAIN, RED, YELLOW};
+use crate::{dates, file};
 
 pub(crate) const COMMAND: Command = Command {
     name: "check",
     arguments: "<files or directories>",
-    about: "Checks TICKscripts, task files, handler files and Kubernetes resources without a \
-            server.\n\
-            Searches directories for .tick files, the task and handler files that apply would \
-            read, and\n\
+    about: "Checks TICKscripts, task, handler and silence files, and Kubernetes resources without \
+            a server.\n\
+            Searches directories for .tick files, the other files that apply would read, and\n\
             files that contain a KapacitorTask, KapacitorTemplate or KapacitorHandler.\n\
             Prints the first error in each file or resource, and exits with code 1 if there are \
             any errors.",
@@ -162,6 +161,7 @@ impl Checker {
                 script::check_template(&source.text).map_err(|error| source.script_error(&error))
             }
             Some((root, TASKS)) => self.check_task(source, &root),
+            Some((root, SILENCES)) => self.check_silence(source, &root),
             // No line is shown, because it may contain a secret.
             Some((root, _)) => self.check_handler(source, &root).map_err(|error| {
                 error_excerpt::headline(&source.name, &error_position::locate(&source.text, error))
@@ -175,7 +175,7 @@ impl Checker {
             }
             None => Err(format!(
                 "{}: expected a .tick file, Kubernetes resources, or a YAML or JSON file in a \
-                 directory named {TASKS} or {HANDLERS}",
+                 directory named {TASKS}, {HANDLERS} or {SILENCES}",
                 source.name
             )),
         }
@@ -227,6 +227,20 @@ impl Checker {
             InvalidDefinition { message, place: error_position::in_handler(&source.text, &error) }
         })?;
         self.notes.extend(handler.advice().map(|advice| format!("{}: {advice}", source.name)));
+        Ok(())
+    }
+
+    fn check_silence(&mut self, source: &Source<'_>, root: &Path) -> Result<(), String> {
+        let invalid = |error| source.error(error);
+        let file = folder::parse_silence(source.path, &source.text).map_err(invalid)?;
+        self.define(source, root, SILENCES, file.name).map_err(invalid)?;
+        if apply::read_set_name(root)?.is_empty() {
+            return Err(invalid(InvalidDefinition::whole(NEEDS_SET)));
+        }
+        let is_over = file.silence.next_active(dates::now()).is_none();
+        let over = is_over.then(|| "this silence is over: you can delete its file".to_owned());
+        let advice = file.silence.selector.matchers.iter().filter_map(notify::Matcher::advice);
+        self.notes.extend(advice.chain(over).map(|note| format!("{}: {note}", source.name)));
         Ok(())
     }
 

@@ -11,10 +11,11 @@ use alert::{HandlerMatch, REDACTED};
 use client::task::{Task, Template, Var};
 use client::{Client, HandlerSpec};
 use model::Duration;
-use notify::{Matcher, Matchers};
+use notify::{Matcher, Matchers, Silence};
 use serde_json::{Map, Value as Json, json};
 
 use crate::command::{Call, Command, CommandResult, Failure, Output};
+use crate::dates;
 use crate::flags::Flag;
 
 pub(crate) const COMMAND: Command = Command {
@@ -23,6 +24,7 @@ pub(crate) const COMMAND: Command = Command {
     about: "Exports all templates, tasks and topic handlers.\n\
             Writes them to a new directory for `kapacitor apply`, or prints them as Kubernetes \
             resources.\n\
+            A directory also gets the silences that were deployed from files.\n\
             To export from upstream Kapacitor, point -url at that server.",
     flags: &[Flag::value(
         "o",
@@ -57,6 +59,8 @@ struct Definitions {
     templates: Vec<Template>,
     tasks: Vec<Task>,
     handlers: Vec<HandlerSpec>,
+    /// The silences of sets that haven't ended. Others are temporary, and don't belong in Git.
+    silences: Vec<Silence>,
 }
 
 impl Definitions {
@@ -83,6 +87,13 @@ impl Definitions {
             all.tasks.push(task);
         }
         all.handlers = client.all_handlers().await?;
+        all.silences = match client.get_list(&["silences"], &[]).await {
+            // The original has no silences.
+            Err(error) if error.is_missing() => Vec::new(),
+            result => result?,
+        };
+        let now = dates::now();
+        all.silences.retain(|silence| silence.in_set().is_some() && now < silence.end);
         Ok(all)
     }
 }
@@ -100,6 +111,9 @@ fn resources(all: Definitions) -> Output {
     }
     for handler in all.handlers {
         export.handler(handler);
+    }
+    if !all.silences.is_empty() {
+        export.notes.push("skipped the silences, because they have no kind of resource".to_owned());
     }
     Output { note: Output::notes(export.notes).note, ..Output::data(export.yaml) }
 }

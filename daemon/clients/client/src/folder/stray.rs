@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use serde_yaml::Value as Yaml;
 
-use super::{HANDLERS, SUBFOLDERS, TASKS, TEMPLATES, is_test, list, takes, walk};
+use super::{HANDLERS, SILENCES, SUBFOLDERS, TASKS, TEMPLATES, is_test, list, takes, walk};
 use crate::yaml::{self, Limit};
 use crate::{document, json, text_file};
 
@@ -24,9 +24,6 @@ const BACKUPS: [&str; 5] = ["bak", "disabled", "old", "orig", "tmp"];
 
 /// The folder in which the scripts and handlers that only tests use are kept.
 const TESTS: &str = "tests";
-
-/// The folder in which people expect silences to be read.
-const SILENCES: &str = "silences";
 
 /// A file that looks like a definition, but isn't read.
 #[derive(Debug)]
@@ -113,10 +110,7 @@ impl Content {
             Ok(document) => vec![document],
             Err(_) => yaml::parse_all(&text, Limit::Definition).ok()?,
         };
-        let is_among_silences = path.parent().is_some_and(|folder| folder.ends_with(SILENCES));
-        let is_silence =
-            is_among_silences && documents.iter().any(|one| one.get("match").is_some());
-        documents.iter().find_map(Self::of_document).or(is_silence.then_some(Self::Silence))
+        documents.iter().find_map(Self::of_document)
     }
 
     fn of_document(document: &Yaml) -> Option<Self> {
@@ -124,7 +118,12 @@ impl Content {
         if text("template-id").is_some() || text("script").is_some_and(is_rule) {
             return Some(Self::Task);
         }
-        (text("topic").is_some() && text("kind").is_some()).then_some(Self::Handler)
+        if text("topic").is_some() && text("kind").is_some() {
+            return Some(Self::Handler);
+        }
+        let has_any = |keys: &[&str]| keys.iter().any(|key| document.get(*key).is_some());
+        let selects = has_any(&["match", "topic", "task", "alert"]);
+        (selects && has_any(&["during", "end"])).then_some(Self::Silence)
     }
 
     /// `place` is the file's path within the folder.
@@ -143,11 +142,7 @@ impl Content {
             Self::Script => ("script", ".tick"),
             Self::Task => ("task", ".yaml or .json"),
             Self::Handler => ("handler", ".yaml or .json"),
-            Self::Silence => {
-                return "this file looks like a silence, but isn't read: create it with `kapacitor \
-                        silence add`, and rename the file to end in .disabled"
-                    .to_owned();
-            }
+            Self::Silence => ("silence", ".yaml or .json"),
         };
         let remedy = if place.starts_with(subfolder) {
             format!("rename it to end in {extensions}")
@@ -178,6 +173,7 @@ mod tests {
     const SCRIPT: &str = "stream|from()|log()";
     const TASK: &str = "template-id: t";
     const HANDLER: &str = "id: h\ntopic: t\nkind: slack";
+    const SILENCE: &str = "match: [host=a]\nduring: Sun UTC";
 
     /// A text that begins with `>` makes a link.
     fn strays_among(files: &[(&str, &str)]) -> Vec<Stray> {
@@ -205,7 +201,8 @@ mod tests {
             ("handlers/a.tick", SCRIPT, TASKS, "move it to tasks/,"),
             ("templates/a.yaml", TASK, TASKS, "move it to tasks/,"),
             ("a.tick.txt", SCRIPT, TASKS, "move it to tasks/ and rename it"),
-            ("silences/a.yaml", "match: [host=a]", SILENCES, "`kapacitor silence add`"),
+            ("silences/a.yaml.txt", SILENCE, SILENCES, "rename it to end in .yaml"),
+            ("maintenance/a.yaml", SILENCE, SILENCES, "move it to silences/,"),
         ] {
             let found = strays_among(&[(name, text)]);
             let [stray] = &found[..] else { panic!("{name}: {found:?}") };

@@ -112,4 +112,9 @@ impl Events {
     pub(crate) fn all_are_upgraded(&self) -> bool {
         self.rivals.all_are_upgraded()
     }
+
+    /// The behaviour that a peer has last announced, even if it is down now.
+    pub(crate) fn behaviour_of(&self, peer: MemberId) -> Option<u32> {
+        self.rivals.peers.get(&peer).map(|announced| announced.behaviour)
+    }
 }

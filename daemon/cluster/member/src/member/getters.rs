@@ -16,8 +16,8 @@ use crate::counters::Counters;
 use crate::persist::WriteNumber;
 use crate::registers::{self, Registers};
 use crate::view::{
-    Callee, ClusterView, Cut, MemberView, PeerSync, Readiness, ReplicationView, SharedId, TaskRun,
-    TaskView, TopicView,
+    Callee, ClusterView, Cut, MemberView, OlderMember, PeerSync, Readiness, ReplicationView,
+    SharedId, TaskRun, TaskView, TopicView,
 };
 
 /// Maximum number of conflicts in a [`ClusterView`].
@@ -52,6 +52,19 @@ impl Member {
     /// release.
     pub fn all_are_upgraded(&self) -> bool {
         self.events.all_are_upgraded()
+    }
+
+    /// The members that haven't announced the behaviour of this release. Those that are down count
+    /// too, because they get all shared definitions when they return.
+    pub fn older_members(&self) -> Vec<OlderMember> {
+        let others = self.gossip.roster().live_members().filter(|(id, _)| **id != self.id);
+        let older = others.filter_map(|(id, entry)| {
+            let behaviour = self.events.behaviour_of(*id);
+            let api = entry.addresses.api.clone();
+            (behaviour < Some(rpc::TaskList::BEHAVIOUR))
+                .then_some(OlderMember { api, is_certain: behaviour.is_some() })
+        });
+        older.collect()
     }
 
     /// The advertised RPC address.

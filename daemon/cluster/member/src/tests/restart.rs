@@ -79,3 +79,21 @@ fn a_member_stops_waiting_for_positions_when_no_peer_is_up() {
         assert_eq!(world.sent.len(), 1, "{peers_fail_after:?}");
     }
 }
+
+#[test]
+fn a_member_counts_as_upgraded_once_it_has_said_so_even_while_it_is_down() {
+    let mut world = World::cluster(2);
+    world.run(Duration::from_secs(5));
+    assert_eq!(world.member(0).older_members(), []);
+    world.kill(1);
+    world.run(Duration::from_mins(1));
+    assert_eq!(world.member(0).older_members(), []);
+
+    world.kill(0);
+    world.start(0);
+    world.run(Duration::from_mins(1));
+    let [unheard] = &world.member(0).older_members()[..] else { panic!("expected one member") };
+    assert!(!unheard.is_certain);
+    world.start(1);
+    world.run_until(Duration::from_mins(1), |world| world.member(0).older_members().is_empty());
+}

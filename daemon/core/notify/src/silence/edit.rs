@@ -42,7 +42,8 @@ impl Silence {
         Self { begin: self.begin.min(now), end: self.end.min(now), ..self.clone() }
     }
 
-    /// Applies an edit. If that takes a new silence, it gets `new_id`.
+    /// Applies an edit. If that takes a new silence, it gets the [`Self::successor_id`] for
+    /// `new_id`.
     ///
     /// # Errors
     /// [`InvalidSilence::Ended`] if the silence is over, and [`InvalidSilence::EndInPast`] if it
@@ -77,7 +78,7 @@ impl Silence {
         if !covers_the_same {
             silence.begin = silence.begin.max(now);
             if self.begin <= now {
-                silence.id = new_id;
+                silence.id = self.successor_id(new_id);
                 replaced = Some(self.ended(now));
             }
         }

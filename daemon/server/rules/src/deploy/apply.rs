@@ -4,6 +4,7 @@
 mod diff;
 mod folder_plan;
 mod render;
+mod silences;
 mod unmatched_handlers;
 
 use std::path::Path;
@@ -12,7 +13,7 @@ use client::apply::{Applied, ApplyRequest};
 use client::folder::{SUBFOLDERS, takes};
 use dataplane::definition::{TaskError, TaskResult};
 use platform::access::auth::exec_permission::ExecRight;
-use platform::system::audit;
+use platform::system::{audit, clock};
 use tokio::task::block_in_place;
 
 use self::folder_plan::FolderPlan;
@@ -51,12 +52,15 @@ pub async fn apply(
 
     let source = Source::Apply { set: request.set.clone(), adopt: request.adopt };
     let plan = Plan::begin(tasks, source, right).await;
+    let now = clock::now();
+    let silences = plan.silences_of(&request.set, now).await?;
     let mut folder =
         FolderPlan { plan, request, unchanged_handlers: current_handlers(tasks).await? };
     let mut applied = Applied::default();
     block_in_place(|| {
         folder.add_tasks(&files, &mut applied, &mut errors);
         folder.add_handlers(&files, &mut applied, &mut errors);
+        folder.add_silences(&files, silences, now, &mut applied, &mut errors);
     });
     if !errors.0.is_empty() {
         let shown = errors.0.iter().take(MAX_SHOWN);

@@ -6,7 +6,7 @@ use std::fmt::Display;
 use std::path::Path;
 
 use alert::{HandlerName, HandlerSpec, Owner};
-use client::folder::{self, HANDLERS, TASKS, TEMPLATES};
+use client::folder::{self, HANDLERS, SILENCES, SilenceFile, TASKS, TEMPLATES};
 use client::secrets;
 use dataplane::definition::TaskRequest;
 use serde::Serialize;
@@ -83,6 +83,7 @@ pub(super) struct Folder {
     pub(super) tasks: Files<String, TaskRequest>,
     /// Each has the hash of its file and its secrets.
     pub(super) handlers: Files<HandlerName, (HandlerSpec, u64)>,
+    pub(super) silences: Files<String, SilenceFile>,
 }
 
 impl Folder {
@@ -104,10 +105,15 @@ impl Folder {
             let hash = xxh3_64((json + &spec.secrets.concat()).as_bytes());
             Ok((spec.name(), (spec, hash)))
         };
+        let silence = |file: &Path, text: &str| {
+            let parsed = folder::parse_silence(file, text)?;
+            Ok((parsed.name.clone(), parsed))
+        };
         Self {
             templates: Files::parse(read(TEMPLATES), template, errors),
             tasks: Files::parse(read(TASKS), task, errors),
             handlers: Files::parse(read(HANDLERS), handler, errors),
+            silences: Files::parse(read(SILENCES), silence, errors),
         }
     }
 

@@ -140,6 +140,12 @@ async fn load_files(loader: &Loader, dir: &Path, errors: &mut Errors) -> anyhow:
          create a file named .keep in it to delete all of its definitions"
     );
 
+    // Silences are shared, so members with different files would undo each other's changes.
+    for (file, _) in folder.silences.by_id.values() {
+        errors
+            .fail(file, "a load directory can't define silences: deploy them with kapacitor apply");
+    }
+
     let mut seen = before.clone();
     let mut plan = Plan::begin(tasks, Source::LoadDirectory, right).await;
     let prunes = |_: &str, owner: &Owner| *owner == Owner::LoadDirectory;

@@ -5,6 +5,7 @@
 //! nothing to the plan, and the caller chooses whether to commit the rest.
 
 mod handlers;
+mod silences;
 mod source;
 mod tasks;
 
@@ -14,11 +15,13 @@ use alert::HandlerName;
 use dataplane::definition::{TaskDefinition, TaskError, TaskResult, TaskTemplate};
 use member::registers::{MAX_NAME_BYTES, MAX_VALUE_BYTES, RegisterError, RegisterWrite};
 use member::{Command, CommandError, Done, Member};
+use notify::Silence;
 use platform::access::auth::exec_permission::ExecRight;
 use rpc::RegisterKey;
 
 pub(super) use self::handlers::{PlannedHandler, current_handlers};
 pub(super) use self::source::Source;
+use super::older_members::OlderMembers;
 use crate::tasks::Tasks;
 use crate::tasks::change_lock::Changing;
 use crate::tasks::commit::{DeployError, Edit, Started, Transaction};
@@ -32,6 +35,7 @@ pub(super) struct Plan<'a> {
     pub(super) tasks: &'a Tasks,
     pub(super) source: Source,
     right: &'a ExecRight,
+    older: OlderMembers,
     pub(super) edits: Vec<Edit>,
     /// The stored size of `edits`.
     bytes: usize,
@@ -42,14 +46,21 @@ pub(super) struct Plan<'a> {
     starts: BTreeSet<String>,
     pub(super) handlers: Vec<PlannedHandler>,
     pub(super) deleted_handlers: Vec<HandlerName>,
+    /// The silences that are new or changed.
+    silences: Vec<Silence>,
+    ended_silences: Vec<Silence>,
     _changing: Changing<'a>,
 }
 
 impl<'a> Plan<'a> {
     /// Waits for earlier changes, and returns an empty plan. `right` is that of the author.
     pub(super) async fn begin(tasks: &'a Tasks, source: Source, right: &'a ExecRight) -> Self {
+        let changing = tasks.begin_change().await;
+        let older = OlderMembers::find(tasks).await;
         Self {
-            _changing: tasks.begin_change().await,
+            _changing: changing,
+            // A load directory is read at the start, before any other member has been heard from.
+            older: if source == Source::LoadDirectory { older.certain() } else { older },
             tasks,
             source,
             right,
@@ -59,6 +70,8 @@ impl<'a> Plan<'a> {
             starts: BTreeSet::new(),
             handlers: Vec::new(),
             deleted_handlers: Vec::new(),
+            silences: Vec::new(),
+            ended_silences: Vec::new(),
         }
     }
 
@@ -112,7 +125,13 @@ impl<'a> Plan<'a> {
             }
         }
         let registers = self.registers();
-        self.tasks.commit(Transaction { edits: self.edits, starts: self.starts, registers })
+        let removals = self.removals().map(|(key, _)| key).collect();
+        self.tasks.commit(Transaction {
+            edits: self.edits,
+            starts: self.starts,
+            registers,
+            removals,
+        })
     }
 
     /// The writes to the replicated map, apart from handlers that come from a load directory.
@@ -124,10 +143,16 @@ impl<'a> Plan<'a> {
         if self.source != Source::LoadDirectory {
             registers.extend(self.tasks.shared_entries(&self.edits));
         }
-        for HandlerName { topic, handler } in &self.deleted_handlers {
-            registers.push((RegisterKey::handler(topic, handler), None));
-        }
+        registers.extend(self.silences.iter().map(silences::register));
+        registers.extend(self.removals());
         registers
+    }
+
+    /// The writes that delete a handler or end a silence.
+    fn removals(&self) -> impl Iterator<Item = RegisterWrite> {
+        let deleted = self.deleted_handlers.iter();
+        let deleted = deleted.map(|name| (RegisterKey::handler(&name.topic, &name.handler), None));
+        deleted.chain(self.ended_silences.iter().map(silences::register))
     }
 
     async fn look<T: Send + 'static>(

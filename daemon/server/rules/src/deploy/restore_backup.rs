@@ -3,6 +3,8 @@
 //! Nothing that exists is changed, so a restore can be repeated. Definitions from files and from a
 //! controller are left out: they come back from there, and may have been deleted there since.
 
+use std::collections::BTreeSet;
+
 use alert::{HandlerSpec, Owner};
 use client::backup::Restored;
 use dataplane::definition::{TaskError, TaskResult};
@@ -46,7 +48,7 @@ pub async fn restore(tasks: &Tasks, backup: &Backup) -> TaskResult<Restored> {
         Restored { added: names(&registers, &edits), kept: names(&kept_registers, &kept_edits) };
     registers.extend(tasks.shared_entries(&edits));
     let starts = tasks.starts_of(&edits);
-    tasks.commit(Transaction { edits, starts, registers })?;
+    tasks.commit(Transaction { edits, starts, registers, removals: BTreeSet::new() })?;
     Ok(restored)
 }
 

@@ -36,6 +36,9 @@ pub(crate) struct Transaction {
     pub(crate) starts: BTreeSet<String>,
     /// The writes to the replicated map, including those of the shared `edits`.
     pub(crate) registers: Vec<RegisterWrite>,
+    /// The keys of the `registers` that delete a handler or end a silence. They take effect last, so
+    /// that no alert misses a handler, or slips between a silence and its successor.
+    pub(crate) removals: BTreeSet<RegisterKey>,
 }
 
 /// A change that failed. The API has separate status codes for a handler that the member refuses.
@@ -80,20 +83,13 @@ impl Tasks {
     }
 
     async fn store_and_activate(&self, transaction: Transaction) -> Result<Started, DeployError> {
-        let Transaction { edits, starts, registers } = transaction;
+        let Transaction { edits, starts, registers, removals } = transaction;
         let rows = self.rows(&edits).map_err(TaskError::from)?;
         let rows = rows.into_iter().map(member_write).collect();
 
-        // Handlers are added before the tasks change and deleted afterwards, so that no alert
-        // misses one.
-        let mut before_tasks = BTreeSet::new();
-        let mut after_tasks = BTreeSet::new();
-        for (key, value) in &registers {
-            match (key, value) {
-                (RegisterKey::Handler { .. }, None) => after_tasks.insert(key.clone()),
-                _ => before_tasks.insert(key.clone()),
-            };
-        }
+        let keys = registers.iter().map(|(key, _)| key);
+        let before_tasks: BTreeSet<_> =
+            keys.filter(|key| !removals.contains(key)).cloned().collect();
 
         let saved = self.runner.member.command(Command::Stage { registers, rows }).await;
         if !matches!(saved, Err(CommandError::Unsaved(_))) {
@@ -109,7 +105,7 @@ impl Tasks {
 
         self.activate(before_tasks).await;
         let started = self.apply_and_start(edits, &starts).await;
-        self.activate(after_tasks).await;
+        self.activate(removals).await;
         saved?;
         Ok(started)
     }

@@ -18,8 +18,6 @@ use super::login::require;
 use super::request::read;
 use super::response::{ApiError, ApiResult, no_content, ok};
 
-/// Maximum size of a silence. By default anyone may create them.
-const MAX_SILENCE_BYTES: usize = 8 << 10;
 /// For callers without the permission `api`: the size of all silences, with those that have ended
 /// in the last day.
 const MAX_TOTAL_BYTES: usize = 2 << 20;
@@ -168,9 +166,10 @@ async fn check_limits(
         })?;
     }
 
-    if encode(silence).len() > MAX_SILENCE_BYTES {
+    if encode(silence).len() > Silence::MAX_BYTES {
         return Err(ApiError::bad(format!(
-            "the silence is larger than {MAX_SILENCE_BYTES} bytes: use fewer matchers"
+            "the silence is larger than {} bytes: use fewer matchers",
+            Silence::MAX_BYTES
         )));
     }
     let id = silence.id.clone();

@@ -68,7 +68,8 @@ pub(super) async fn preview(app: AppState, viewer: Viewer, params: Params) -> Pa
 pub(super) async fn save(app: AppState, viewer: Viewer, body: form::Submission) -> PageResult {
     let fields = form::read(&app, &viewer.caller, &body).await?;
     let draft = Draft::read(&app, &fields).await?;
-    let is_repeated = silences::look_up(&app, body.id(0)).await?.is_some();
+    let saved_as = draft.edited.as_ref().map_or(body.id(0), |old| old.successor_id(body.id(0)));
+    let is_repeated = silences::look_up(&app, saved_as).await?.is_some();
     if !is_repeated && let Err(mistake) = draft.save(&app, &viewer, body.id(0)).await {
         let page = draft.page(&app, &viewer, &fields, Some(&mistake)).await?;
         return Ok((mistake.status, page).into_response());

@@ -86,7 +86,11 @@ fn row(silence: &Silence, snapshot: &AlertSnapshot, viewer: &Viewer) -> Html {
                                 a href=(preview_address(selector)) { (count(snapshot.matching(selector.matcher()).len(), "firing alert")) } " · "
                             }
                             @for period in &silence.during { (period) " · " }
-                            "from " (moment(*begin)) " until " (moment(*end))
+                            "from " (moment(*begin))
+                            @if *end != Silence::NEVER { " until " (moment(*end)) }
+                            @if let Some(origin) = silence.in_set() {
+                                " · file " (origin.name) " of the set " (origin.set)
+                            }
                             @if !author.is_empty() { " · by " (author) }
                             @if *end > now && may_edit {
                                 " · " a href=(address("new-silence", [("edit", &**id)])) aria-label={ "Extend or edit silence " (label) } { "Extend or edit" }

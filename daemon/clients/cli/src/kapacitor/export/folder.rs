@@ -1,5 +1,6 @@
 //! Writes definitions as a folder for `kapacitor apply` or the load directory.
 
+use std::collections::BTreeMap;
 use std::fs;
 use std::io::{self, Write as _};
 use std::os::unix::fs::OpenOptionsExt as _;
@@ -7,12 +8,13 @@ use std::path::Path;
 
 use alert::REDACTED;
 use client::HandlerSpec;
-use client::folder::{HANDLERS, TASKS, TEMPLATES};
+use client::folder::{HANDLERS, SET_FILE, SILENCES, TASKS, TEMPLATES};
 use client::task::{Task, Template, Var};
+use notify::Silence;
 use serde_json::{Value as Json, json};
 
 use super::{Definitions, plain};
-use crate::file;
+use crate::{dates, file};
 
 /// Handlers may contain secrets, so only their owner can read the files.
 const PRIVATE: u32 = 0o600;
@@ -51,7 +53,44 @@ pub(super) fn write(dir: &Path, all: Definitions) -> Result<Vec<String>, String>
             dir.join(HANDLERS).display()
         ));
     }
+    notes.extend(write_silences(dir, &all.silences)?);
     Ok(notes)
+}
+
+/// Silences need a named set. If they all come from one, the folder gets its name.
+fn write_silences(dir: &Path, silences: &[Silence]) -> Result<Option<String>, String> {
+    let by_origin = silences.iter().filter_map(|silence| {
+        let origin = silence.in_set()?;
+        Some(((origin.set, origin.name), silence))
+    });
+    let by_origin: BTreeMap<_, _> = by_origin.collect();
+    let Some((first, _)) = by_origin.keys().next() else { return Ok(None) };
+    let is_one_set = by_origin.keys().all(|(set, _)| set == first);
+    for ((set, name), silence) in &by_origin {
+        let name = if is_one_set { format!("{name}.yaml") } else { format!("{set}.{name}.yaml") };
+        create(dir, SILENCES, &name, &silence_file(silence))?;
+    }
+    if !is_one_set {
+        return Ok(Some(format!(
+            "the silences come from several sets: before you apply the directory, put a name in \
+             {SET_FILE}, or delete {SILENCES}"
+        )));
+    }
+    create(dir, "", SET_FILE, &format!("{first}\n"))?;
+    Ok(Some(format!("the directory is named {first}, like the set that its silences come from")))
+}
+
+fn silence_file(silence: &Silence) -> String {
+    let mut fields = json!(silence.selector);
+    fields["during"] = json!(silence.during);
+    if silence.begin > dates::now() {
+        fields["begin"] = silence.begin.to_string().into();
+    }
+    if silence.end != Silence::NEVER {
+        fields["end"] = silence.end.to_string().into();
+    }
+    fields["comment"] = json!(silence.comment);
+    yaml(fields)
 }
 
 /// Returns the name and the content of a task's file: the script, if that says everything, or else

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use alert::HandlerSpec;
 use model::line_protocol::Interner;
 use model::{Dbrp, Duration, Point, Str, Time, nearest};
+use notify::Silence;
 use replay::{LogLine, Simulation};
 
 use super::compare::{self, TimelineRow};
@@ -45,6 +46,7 @@ pub(super) fn check(
     test: &Test,
     script: &Script,
     handlers: &[HandlerSpec],
+    silences: &[Silence],
     folder: &Path,
 ) -> Result<Verdict, String> {
     if test.is_empty() {
@@ -86,6 +88,9 @@ pub(super) fn check(
     let mut simulation = Simulation::new(player, receivers, Some(answers));
     simulation.preview(&input);
     let points = input_points::merge_parts(&points, &mut simulation);
+    for silence in silences {
+        simulation.add_silence(Silence { begin: silence.begin.max(start), ..silence.clone() });
+    }
     for (number, planned) in (1..).zip(&test.silences) {
         simulation.add_silence(planned.to_silence(number, start)?);
     }

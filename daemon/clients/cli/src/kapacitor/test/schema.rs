@@ -50,6 +50,12 @@ fn suite() -> Json {
             "Files that define topic handlers, or directories of such files, such as \
              `[../handlers]`.",
         ),
+        Key::nullable(
+            "silences",
+            list(scalar()),
+            "Silence files, or directories of such files, such as `[../silences]`. They apply to \
+             every test.",
+        ),
         Key::new(
             "start",
             string(),

@@ -43,6 +43,9 @@ pub(super) struct Suite {
     /// Files that define topic handlers, or folders of them.
     #[serde(default)]
     pub(super) handlers: Vec<PathBuf>,
+    /// Files that define silences, or folders of them. They apply to every test.
+    #[serde(default)]
+    pub(super) silences: Vec<PathBuf>,
     /// The time at which each test begins.
     #[serde(default, deserialize_with = "read_time")]
     pub(super) start: Option<Time>,
@@ -160,7 +163,11 @@ impl<'de> Deserialize<'de> for Acknowledge {
 
 /// A silence, as for `kapacitor silence add`. Its times count from the start of the test.
 #[derive(Debug, Default, Deserialize)]
-#[serde(default, deny_unknown_fields, expecting = "keys such as `match:` and `for:`")]
+#[serde(
+    default,
+    deny_unknown_fields,
+    expecting = "keys such as `match:` and `for:` (list silence files next to `script:`)"
+)]
 pub(super) struct PlannedSilence {
     topic: String,
     task: String,

@@ -7,9 +7,10 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use alert::HandlerSpec;
-use client::folder::{HANDLERS, is_test, takes, walk};
+use client::folder::{HANDLERS, SILENCES, is_test, parse_silence, takes, walk};
 use client::yaml::{self, Limit};
 use client::{document, text_file};
+use notify::Silence;
 
 use super::results::Outcome;
 use super::run_one::check;
@@ -18,8 +19,8 @@ use super::subject::{Origin, Subject};
 use super::suite::{FileError, Suite, Test, Vars};
 use crate::command::{Call, Failure};
 use crate::file;
-use crate::kapacitor::check::definitions_in;
-use crate::kapacitor::{find_files, handler_file};
+use crate::kapacitor::check::{definitions_in, error_position};
+use crate::kapacitor::{error_excerpt, find_files, handler_file};
 
 /// Runs tests. Caches planned scripts, and records the files it reads.
 #[derive(Default)]
@@ -32,11 +33,12 @@ pub(super) struct Suites {
     folders: Vec<PathBuf>,
 }
 
-/// A parsed test file with its handlers.
+/// A parsed test file with its handlers and silences.
 struct Opened {
     text: String,
     suite: Suite,
     handlers: Vec<HandlerSpec>,
+    silences: Vec<Silence>,
 }
 
 /// Returns the files among `paths`, and the test files inside the folders.
@@ -69,17 +71,25 @@ fn has_tests(path: &Path) -> bool {
     keys.contains_key("tests") && (keys.contains_key("script") || keys.contains_key("task"))
 }
 
-/// The file itself, or the handlers in a folder.
-fn handler_files(path: PathBuf) -> Result<Vec<PathBuf>, String> {
+/// The file itself, or the files in a folder that `subfolder` would take.
+fn files_at(path: PathBuf, subfolder: &str) -> Result<Vec<PathBuf>, String> {
     if !path.is_dir() {
         return Ok(vec![path]);
     }
     let root = path.parent().filter(|parent| parent.is_dir()).unwrap_or(&path);
-    let files = walk(root, &path, &|file| takes(HANDLERS, file) && !is_test(file));
+    let files = walk(root, &path, &|file| takes(subfolder, file) && !is_test(file));
     if files.is_empty() {
-        return Err(format!("{} contains no handlers", path.display()));
+        return Err(format!("{} contains no {subfolder}", path.display()));
     }
     Ok(files.into_iter().collect::<Result<_, _>>()?)
+}
+
+fn read_silence(path: &Path) -> Result<Silence, String> {
+    let name = find_files::shown(path);
+    let text = file::read(&name)?;
+    let file = parse_silence(path, &text)
+        .map_err(|error| error_excerpt::headline(&name, &error_position::locate(&text, error)))?;
+    Ok(Silence { id: name, ..file.silence })
 }
 
 impl Suites {
@@ -112,7 +122,7 @@ impl Suites {
     pub(super) fn run(&mut self, path: &Path) -> Vec<Outcome> {
         let file = path.strip_prefix("./").unwrap_or(path).to_string_lossy().into_owned();
         let start = Instant::now();
-        let Opened { text, suite, handlers } = match self.open(path, &file) {
+        let Opened { text, suite, handlers, silences } = match self.open(path, &file) {
             Ok(opened) => opened,
             Err(FileError { line, text }) => {
                 let name = String::new();
@@ -126,7 +136,7 @@ impl Suites {
             let start = Instant::now();
             let result = self
                 .script(&suite, test, folder)
-                .and_then(|script| check(&suite, test, &script, &handlers, folder));
+                .and_then(|script| check(&suite, test, &script, &handlers, &silences, folder));
             // If this name is not found, the search for the next one starts from the same line.
             let mut rest = names.clone();
             let line = rest.find(|(_, name)| test.name.starts_with(name)).map(|(line, _)| line);
@@ -147,14 +157,25 @@ impl Suites {
         self.read.extend(suite.tests.iter().flat_map(Test::files).map(|file| folder.join(file)));
         let mut paths = Vec::new();
         let mut handlers = Vec::new();
-        for file in &suite.handlers {
+        let mistake_in = |file: &Path| {
             let line = text.lines().position(|line| line.contains(&*file.to_string_lossy()));
-            let mistake = |text: String| FileError { line: line.map(|at| at + 1), text };
-            paths.extend(handler_files(folder.join(file)).map_err(mistake)?);
+            move |text: String| FileError { line: line.map(|at| at + 1), text }
+        };
+        for file in &suite.handlers {
+            let mistake = mistake_in(file);
+            paths.extend(files_at(folder.join(file), HANDLERS).map_err(mistake)?);
             self.read.extend(paths.iter().cloned());
             handlers = handler_file::read_all(&paths).map_err(mistake)?;
         }
-        Ok(Opened { text, suite, handlers })
+        let mut silences = Vec::new();
+        for file in &suite.silences {
+            let mistake = mistake_in(file);
+            for path in files_at(folder.join(file), SILENCES).map_err(mistake)? {
+                self.read.insert(path.clone());
+                silences.push(read_silence(&path).map_err(mistake)?);
+            }
+        }
+        Ok(Opened { text, suite, handlers, silences })
     }
 
     fn script(&mut self, suite: &Suite, test: &Test, folder: &Path) -> Result<Arc<Script>, String> {

@@ -1,8 +1,9 @@
-//! Renders tasks and templates as the text that `kapacitor apply` compares: one line for each
-//! setting, then the script.
+//! Renders tasks, templates and silences as the text that `kapacitor apply` compares: one line for
+//! each setting, then the script.
 
 use dataplane::definition::{TaskDefinition, TaskStatus, TaskTemplate, script};
-use model::Duration;
+use model::{Duration, Time};
+use notify::Silence;
 use serde_json::Value as Json;
 
 pub(super) fn template(template: &TaskTemplate) -> String {
@@ -25,6 +26,16 @@ pub(super) fn task(task: &TaskDefinition) -> String {
         format!("var {name}: {}{comment}{description}\n", value(var))
     }));
     if task.template_id.is_empty() { text + &task.script } else { text }
+}
+
+/// A beginning in the past is left out, because it only tells when the file was applied.
+pub(super) fn silence(silence: &Silence, now: Time) -> String {
+    let Silence { selector, begin, end, during, comment, .. } = silence;
+    let mut text = setting("match", &selector.to_string());
+    text.extend(during.iter().map(|period| setting("during", period)));
+    text.extend((*begin > now).then(|| setting("begin", &begin.to_string())));
+    text.extend((*end != Silence::NEVER).then(|| setting("end", &end.to_string())));
+    text + &setting("comment", comment)
 }
 
 fn setting(name: &str, value: &str) -> String {

@@ -85,7 +85,7 @@ impl Fields<'_> {
         let choices = allowed.map(|(extension, label)| (extension.to_string(), label));
         html! {
             input type="hidden" name="shown-length" value=(length.0.to_string());
-            fieldset #extension {
+            fieldset #extension hidden[silence.end == Silence::NEVER] {
                 legend .label { "Ends " (moment(silence.end)) ". Extend by" }
                 div .choices {
                     @for (value, label) in [(String::new(), "Keep")].into_iter().chain(choices) {
