@@ -135,6 +135,8 @@ pub(crate) struct Context {
     /// Time spent in the children of the node that is being measured.
     time_in_children: Elapsed,
     now: Time,
+    /// The scheduled time of the last query that has had a result. Zero if none has.
+    scheduled: Time,
     last_token: u64,
     /// The groups that have expired, and that the task has yet to forget: see
     /// [`Out::forget_group`].
@@ -185,6 +187,8 @@ pub(crate) struct NodeInfo {
     /// See [`crate::Plan::gets_silence`].
     pub(crate) gets_silence: bool,
     quiet: bool,
+    /// See [`Out::take_announced_peer`].
+    has_peer: bool,
     /// The node has no state from earlier, and may still get its history.
     pub(crate) is_empty: bool,
     /// See [`crate::Task::lacks_last_values`].

@@ -4,7 +4,7 @@ use jiff::tz::TimeZone;
 use model::{Str, Time};
 use tick::Lambda;
 use tick::ast::{BinaryOp, Expr, ExprKind};
-use tick::lambda::{Compiled, Env, Found, PointScope, Scope};
+use tick::lambda::{Aggregate, Compiled, Env, Found, PointScope, Scope};
 pub(crate) use tick::lambda::{EvalError, Expected, FunctionState, LValue};
 use tick::limit::Work;
 
@@ -28,7 +28,7 @@ impl Expression {
         Ok(Self { source: lambda.clone(), code, zone: task.zone.clone(), seed: task.seed })
     }
 
-    /// The field and tag names that the lambda refers to, sorted.
+    /// The names of the fields, tags and aggregates that the lambda refers to, sorted.
     pub(crate) fn references(&self) -> &[Str] {
         self.code.references()
     }
@@ -83,7 +83,12 @@ impl Expression {
             return None;
         }
         out.note_names(point);
-        let env = Env { now: out.now(), zone: &self.zone, seed: self.seed, work: &Work::default() };
+        let env = Env {
+            now: out.script_now(),
+            zone: &self.zone,
+            seed: self.seed,
+            work: &Work::default(),
+        };
         let result = run(&env);
         if result.is_err() && out.is_other_part(point, self.references()) {
             return None;
@@ -99,7 +104,7 @@ impl Expression {
         result.ok().flatten()
     }
 
-    /// Reports why there is no result for a point, unless its series is only too young for `rate`.
+    /// Reports why there is no result for a point, unless it only lacks earlier points.
     #[cold]
     pub(crate) fn report(
         &self,
@@ -108,7 +113,7 @@ impl Expression {
         context: &str,
         out: &mut Out<'_>,
     ) {
-        if *error != EvalError::FirstReading {
+        if !matches!(error, EvalError::FirstReading | EvalError::Unknown) {
             let error = error_hints::for_lambda(error, self.references(), point);
             out.error_in_line(self.code.line(), format_args!("{context}: {error}"));
         }
@@ -123,6 +128,10 @@ impl Expression {
     /// True if the lambda calls `rate`.
     pub(crate) fn has_counters(&self) -> bool {
         self.code.has_counters()
+    }
+
+    pub(crate) fn reads_aggregates(&self) -> bool {
+        self.references().iter().any(|name| Aggregate::is_name(name))
     }
 
     /// Records the point's counters for `rate`, without evaluating the lambda.

@@ -27,6 +27,7 @@ mod memory_budget;
 mod message;
 mod node;
 mod order;
+mod overrides;
 mod plan;
 mod query_result;
 mod recent_times;
@@ -61,9 +62,10 @@ pub use node::deadman::DeadmanTexts;
 pub use node::join::StalledInput;
 pub use node::query::{PastQueries, UserQuery};
 pub use order::DEFAULT_LATENESS;
+pub use overrides::{Override, TagMatcher};
 pub use plan::{
-    AlertOptions, AlertPath, Condition, Defect, Definition, PathNode, Plan, PlanError, SeriesOfId,
-    is_never_true,
+    AlertOptions, AlertPath, Condition, Defect, Definition, Feature, OverrideError, PathNode, Plan,
+    PlanError, SeriesOfId, is_never_true,
 };
 pub use query_result::{Series, SeriesList};
 pub use recent_times::RecentTimes;
@@ -73,8 +75,8 @@ pub use tag_filter::TagFilter;
 pub use task::{
     ActiveAlert, Agreement, ClockStep, DropReason, Dropped, DroppedSeries, EdgeStats, Failure,
     GroupState, LAST_POINTS, LastData, MAX_AHEAD, MAX_VALUE_AGE, NoSideloads, NodeActivity,
-    NodeError, NodeOutline, NodeStats, Outage, Settings, Shed, Sideload, Sideloads, Task,
-    TaskInput, TaskStats, World,
+    NodeError, NodeOutline, NodeStats, Outage, RollingValue, Settings, Shed, Sideload, Sideloads,
+    Task, TaskInput, TaskStats, World,
 };
 pub use task_index::{Filter, Index, Matches, TaskKey};
 pub use trace::{NodeTrace, Test, tags_agree};

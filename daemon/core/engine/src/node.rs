@@ -35,6 +35,7 @@ pub(crate) mod noop;
 mod prefixes;
 mod property;
 pub(crate) mod query;
+pub(crate) mod rolling;
 mod sample;
 pub(crate) mod shift;
 pub(crate) mod sideload;
@@ -59,6 +60,7 @@ use tick::Signature;
 use self::alert::AlertNode;
 use self::deadman::DeadmanNode;
 pub(crate) use self::property::{Args, Properties, Property, QUIET};
+use self::rolling::RollingNode;
 use self::transform::{Step, Transform};
 use crate::ClockStep;
 use crate::column::{ColumnBatch, Reading};
@@ -496,6 +498,10 @@ pub(crate) trait RunningNode: Send {
     }
 
     fn as_alert_mut(&mut self) -> Option<&mut AlertNode> {
+        None
+    }
+
+    fn as_rolling_mut(&mut self) -> Option<&mut RollingNode> {
         None
     }
 

@@ -305,6 +305,18 @@ impl Stage {
         !self.state.outputs.is_empty()
     }
 
+    /// True if the next output is a point in order, with the group and the time of this one.
+    pub(crate) fn has_peer_of(&self, message: &Message) -> bool {
+        match (message, self.state.outputs.front()) {
+            (Message::Point(one), Some(Output::Message(Message::Point(next), marks))) => {
+                one.point.time == next.point.time
+                    && one.group == next.group
+                    && marks.timing == Timing::InOrder
+            }
+            _ => false,
+        }
+    }
+
     pub(crate) fn poll_output(&mut self) -> Option<Output> {
         let output = self.state.outputs.pop_front();
         if output.is_none() {

@@ -6,6 +6,7 @@ mod builder;
 mod default_ids;
 mod defects;
 mod expiry;
+mod features;
 pub(crate) mod fingerprint;
 mod first_window;
 mod lookback;
@@ -13,6 +14,8 @@ mod missing_barrier;
 mod mistakes;
 pub(crate) mod needed_names;
 mod order_stages;
+mod overrides;
+mod rolling;
 mod series_of_id;
 mod silence;
 mod tags;
@@ -25,14 +28,16 @@ use std::sync::Arc;
 
 use model::{Dbrp, Duration, Str, Time};
 use tick::ast::{Pos, Program};
-use tick::{Diagnostic, Inputs, TaskType, Var};
+use tick::{Diagnostic, TaskType, Var};
 
 pub use self::alert_paths::{AlertOptions, AlertPath, Condition, PathNode};
 use self::builder::PlanBuilder;
 pub use self::defects::Defect;
+pub use self::features::Feature;
 use self::fingerprint::Calls;
 pub(crate) use self::lookback::Lookback;
 pub(crate) use self::order_stages::Ordering;
+pub use self::overrides::OverrideError;
 pub use self::series_of_id::SeriesOfId;
 pub(crate) use self::silence::{AlertSilence, SilenceReaders, WindowSilence};
 pub use self::tags::is_never_true;
@@ -115,15 +120,45 @@ pub(crate) struct PlannedNode {
     arguments: u32,
     calls: Calls,
     pub(crate) quiet: bool,
-    /// One of its lambdas calls `now()` or `rand()`.
+    /// One of its lambdas calls `rand()`, or `now()` in a stream task.
     is_nondeterministic: bool,
     /// One of its lambdas remembers earlier points.
     pub(crate) has_stateful_lambda: bool,
-    /// The longest period of `rate` in its lambdas; `None` if they do not call it.
+    /// The longest period of `rate` in its lambdas, or of the rolling aggregates that it computes.
     pub(crate) rate_period: Option<Duration>,
 }
 
 impl PlannedNode {
+    /// A node without edges and properties.
+    fn new(
+        id: usize,
+        name: Str,
+        kind: &'static NodeKind,
+        definition: Arc<dyn NodeDefinition>,
+        provides: Edge,
+    ) -> Self {
+        Self {
+            id,
+            name,
+            kind,
+            pos: Pos::default(),
+            lead: Duration(0),
+            definition,
+            provides,
+            inputs: Box::default(),
+            children: Arc::default(),
+            watchers: Arc::default(),
+            observers: Arc::default(),
+            readings: Box::default(),
+            arguments: 0,
+            calls: Calls::default(),
+            quiet: false,
+            is_nondeterministic: false,
+            has_stateful_lambda: false,
+            rate_period: None,
+        }
+    }
+
     /// The nodes that send it their output. `stats` has none, because it only observes a node.
     fn parents(&self) -> &[usize] {
         if self.kind.placement == Placement::Watching { &[] } else { &self.inputs }
@@ -178,6 +213,8 @@ struct ScriptFacts {
     dbrps: Box<[Dbrp]>,
     /// Node ids in the order in which the original lists them. Each node follows its parents.
     order: Box<[usize]>,
+    has_overrides: bool,
+    calculates_with_times: bool,
 }
 
 impl Plan {
@@ -195,13 +232,27 @@ impl Plan {
     /// # Errors
     /// The first mistake in the vars or the nodes of the script.
     pub fn from_program(program: &Program, definition: Definition<'_>) -> Result<Self, PlanError> {
-        let Definition { task_type, vars, template, functions, deadman } = definition;
-        let inputs = Inputs { task_type, vars, allow_missing: template };
-        let mut builder = PlanBuilder::new(functions);
-        let vars = tick::evaluate(program, inputs, &mut builder).map_err(PlanError)?;
+        let builder = PlanBuilder::new(definition.functions).evaluate(program, definition)?;
+        Self::from_builder(builder, program, definition)
+    }
+
+    fn from_builder(
+        mut builder: PlanBuilder<'_>,
+        program: &Program,
+        definition: Definition<'_>,
+    ) -> Result<Self, PlanError> {
+        let Definition { task_type, deadman, .. } = definition;
+        let vars = std::mem::take(&mut builder.vars);
+        let PlanBuilder { has_overrides, calculates_with_times, .. } = builder;
         let (nodes, order) = builder.finish(deadman)?;
-        let dbrps = program.dbrps().into();
-        let script = ScriptFacts { task_type, vars, dbrps, order: order.into() };
+        let script = ScriptFacts {
+            task_type,
+            vars,
+            dbrps: program.dbrps().into(),
+            order: order.into(),
+            has_overrides,
+            calculates_with_times,
+        };
         Ok(Self { nodes: nodes.into(), script: script.into() })
     }
 

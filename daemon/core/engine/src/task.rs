@@ -40,7 +40,7 @@ pub use self::compare_levels::Agreement;
 pub use self::data_flow::LastData;
 pub use self::dropped::{DropReason, Dropped, DroppedSeries};
 pub(crate) use self::explain::StateVisitor;
-pub use self::explain::{ActiveAlert, GroupState};
+pub use self::explain::{ActiveAlert, GroupState, RollingValue};
 pub(crate) use self::failure::FailedMessages;
 pub use self::failure::{Failure, NodeError};
 pub(crate) use self::forget::NoTopics;

@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 
 use alert::{Body, Level};
-use engine::Plan;
+use engine::{AlertPath, Plan};
 use model::{Duration, Fields, Group, Str, Tags, Time};
 use rustc_hash::FxHashMap;
 
@@ -76,8 +76,12 @@ pub struct Message {
 
 impl Timeline {
     pub fn new(plan: &Plan, range: (Time, Time)) -> Self {
+        Self::for_paths(plan.alert_paths(), range)
+    }
+
+    fn for_paths(paths: impl Iterator<Item = AlertPath>, range: (Time, Time)) -> Self {
         let mut candidates: Vec<Plot> = Vec::new();
-        for path in plan.alert_paths() {
+        for path in paths {
             let node = path.alert.id;
             let conditions = &path.options.conditions;
             for field in conditions.iter().flat_map(|(_, condition)| condition.references()) {
@@ -111,7 +115,8 @@ impl Timeline {
     /// A timeline with nothing but the values behind one alert, which has these tags. If the plan
     /// has no such node, it has the values of all alert nodes.
     pub fn for_group(plan: &Plan, range: (Time, Time), node: &str, tags: Tags) -> Self {
-        let mut timeline = Self { only: Some(tags), ..Self::new(plan, range) };
+        let own = Self::for_paths(plan.alert_paths_for(&tags), range);
+        let mut timeline = Self { only: Some(tags), ..own };
         if let Some(path) = plan.alert_paths().find(|path| *path.alert.name == *node) {
             timeline.candidates.retain(|plot| plot.node == path.alert.id);
         }

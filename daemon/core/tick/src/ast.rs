@@ -123,10 +123,17 @@ impl Expr {
 
     /// Visits this expression and all its subexpressions, parents first, from left to right.
     pub fn walk(&self) -> impl Iterator<Item = &Self> {
+        self.walk_into(|_| true)
+    }
+
+    /// Like [`Self::walk`], but visits the children only of the expressions that it `enters`.
+    pub(crate) fn walk_into(&self, enters: impl Fn(&Self) -> bool) -> impl Iterator<Item = &Self> {
         let mut stack = vec![self];
         std::iter::from_fn(move || {
             let expr = stack.pop()?;
-            stack.extend(expr.kind.children().into_iter().rev());
+            if enters(expr) {
+                stack.extend(expr.kind.children().into_iter().rev());
+            }
             Some(expr)
         })
     }

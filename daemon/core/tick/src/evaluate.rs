@@ -5,7 +5,7 @@
 //! on.
 
 mod call;
-mod constant;
+pub(crate) mod constant;
 mod resolve;
 #[cfg(test)]
 mod tests;

@@ -6,8 +6,9 @@
 //! Kapacitor's.
 //!
 //! Each family of functions has a file: `convert`, `math`, `text`, `time`, `stateful`, `rate`,
-//! `choose`.
+//! `aggregate`, `choose`.
 
+mod aggregate;
 mod choose;
 mod compile;
 mod convert;
@@ -32,6 +33,7 @@ use std::sync::Arc;
 
 use model::{Str, Time};
 
+pub use aggregate::{Aggregate, Reduction, input_name, input_names, outside_aggregates};
 pub use rate::{covers_most, rate_period};
 pub use scope::{Found, PointScope, Scope};
 pub use stateful::FunctionState;
@@ -103,6 +105,9 @@ pub enum EvalError {
     /// The series is too young for `rate`. The node skips the point silently.
     #[error("rate needs an earlier point")]
     FirstReading,
+    /// The result depends on an [`Aggregate`] that lacks history or values. This is no failure.
+    #[error("a rolling aggregate is unknown")]
+    Unknown,
 }
 
 /// The content of [`EvalError::Missing`].
@@ -161,7 +166,7 @@ impl Compiled {
         let root = Arc::new(compile::compile(&lambda.expr, extra).map_err(CompileError)?);
         let is_condition = root.kind() == Some(LKind::Bool);
         let is_stateful = root.is_stateful();
-        let names: BTreeSet<_> = lambda.expr.references().map(|(name, _)| name.clone()).collect();
+        let names: BTreeSet<_> = input_names(&lambda.expr).collect();
         let counters: BTreeSet<_> = rate::counters(&lambda.expr).collect();
         Ok(Self {
             root,
@@ -179,7 +184,7 @@ impl Compiled {
         self.line
     }
 
-    /// The distinct names of all references, sorted, including `time`.
+    /// The distinct [names](input_names) of all references and aggregates, sorted, including `time`.
     pub fn references(&self) -> &[Arc<str>] {
         &self.references
     }

@@ -1,33 +1,39 @@
-//! Finds lambdas that calculate with times, as in `now() - "time"`. No operator takes a time, so
-//! such a lambda fails on every point. Kapacitor 1.8 accepts it, so a stored script may have one.
+//! Finds lambdas that calculate with times, as in `now() - "time"`. That suits a batch task, but in
+//! a stream it can't do what it seems to. Kapacitor 1.8 accepts it, so a stored script may have one.
 
 use std::collections::BTreeMap;
 
 use crate::ast::{Expr, ExprKind, Program};
-use crate::{Diagnostic, TaskType, Value, Var};
+use crate::{Diagnostic, Lambda, TaskType, Value, Var};
 
-const ADVICE: &str = "times can't be compared or subtracted: convert them with unixNano()";
+const ADVICE: &str = "only a batch task can compare or subtract times, because a stream evaluates \
+    points as they arrive, and never sees one grow old: see the overdue backup recipe in \
+    docs/recipes.md";
 
-const ADVICE_FOR_STREAMS: &str = "times can't be compared or subtracted, and a stream only \
-    evaluates points as they arrive, so it never sees one grow old: see the overdue backup recipe \
-    in docs/recipes.md";
+impl Lambda {
+    /// True if one of its operators takes a time.
+    pub fn calculates_with_times(&self) -> bool {
+        self.expr.walk().any(has_time)
+    }
+}
 
 impl Program {
     /// Checks a script that is being added or changed, and the lambdas among its `vars`.
     ///
     /// # Errors
-    /// The first operator that calculates with a time. It has no position if it's in a var.
+    /// The first operator in a stream task that takes a time. It has no position if it's in a var.
     pub fn check_time_operands(&self, vars: &BTreeMap<String, Var>) -> Result<(), Diagnostic> {
-        let is_stream = self.task_type() == Some(TaskType::Stream);
-        let advice = if is_stream { ADVICE_FOR_STREAMS } else { ADVICE };
+        if self.task_type() == Some(TaskType::Batch) {
+            return Ok(());
+        }
         if let Some(expr) = self.expressions().flat_map(Expr::walk).find(|expr| has_time(expr)) {
-            return Err(Diagnostic::at(expr.pos, advice));
+            return Err(Diagnostic::at(expr.pos, ADVICE));
         }
         for (name, var) in vars {
             if let Some(Value::Lambda(lambda)) = &var.value
-                && lambda.expr.walk().any(has_time)
+                && lambda.calculates_with_times()
             {
-                let message = format!("invalid var {name}: {advice}");
+                let message = format!("invalid var {name}: {ADVICE}");
                 return Err(Diagnostic { message, line: 0, column: 0, syntax_error: None });
             }
         }
@@ -35,16 +41,20 @@ impl Program {
     }
 }
 
-/// True for an operator with `now()`, or with `"time"` and a duration.
+/// True for an operator with `now()` or `"time"`.
 fn has_time(expr: &Expr) -> bool {
     let ExprKind::Binary { left, right, .. } = &expr.kind else { return false };
-    [(left, right), (right, left)].into_iter().any(|(one, other)| match &one.kind {
+    is_time(left) || is_time(right)
+}
+
+fn is_time(expr: &Expr) -> bool {
+    match &expr.kind {
+        ExprKind::Call(call) if &*call.name == "if" => call.args.iter().any(is_time),
         ExprKind::Call(call) => &*call.name == "now",
-        ExprKind::Reference(name) => {
-            &**name == "time" && matches!(other.kind, ExprKind::Duration { .. })
-        }
+        ExprKind::Reference(name) => &**name == "time",
+        ExprKind::Lambda(inner) => is_time(inner),
         _ => false,
-    })
+    }
 }
 
 #[cfg(test)]
@@ -53,10 +63,10 @@ mod tests {
     use crate::{VarType, parse, parse_lambda};
 
     #[test]
-    fn an_operator_with_a_time_is_refused_with_advice() {
+    fn an_operator_with_a_time_is_refused_in_a_stream() {
         for (source, condition, expected) in [
             ("stream|from()", r#"now() - "time" > 26h"#, "overdue backup recipe"),
-            ("batch|query('q')", r#""time" + 1h < now()"#, "unixNano()"),
+            ("batch|query('q')", r#""time" + 1h < now()"#, "fine"),
             ("stream|from()", r#"unixNano(now()) - unixNano("time") > 1"#, "fine"),
             ("stream|from()", r#"hour("time") > 8"#, "fine"),
         ] {

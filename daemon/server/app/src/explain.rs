@@ -40,7 +40,7 @@ use dataplane::cluster::member_handle::Gone;
 use dataplane::definition::{TaskDefinition, TaskError, TaskKind, TaskStatus};
 use engine::{ActiveAlert, AlertPath, GroupState, Plan, SeriesKey, Settings};
 use futures::future::try_join_all;
-use model::{Str, Time};
+use model::{Str, Tags, Time};
 use notify::{InvalidMatcher, Matchers};
 use platform::system::{audit, clock};
 use rules::inspect;
@@ -201,9 +201,7 @@ fn not_running(task: &str, why: &str) -> Explanation {
 
 impl Inquiry<'_> {
     async fn run(mut self, incident: Option<IncidentAt>) -> ExplainResult<Explanation> {
-        let nodes = &self.selection.nodes;
-        let is_selected = |path: &AlertPath| nodes.is_empty() || nodes.contains(&path.alert.id);
-        let paths: Vec<_> = self.plan.alert_paths().filter(is_selected).collect();
+        let paths = self.selected(self.plan.alert_paths());
         let sets_tags = paths.iter().flat_map(|path| &path.before).any(|node| node.sets_tags);
         if self.alert.is_some() && sets_tags && self.task.kind == TaskKind::Stream {
             self.selection.tags = points::stored_tags(&self).await;
@@ -211,6 +209,7 @@ impl Inquiry<'_> {
 
         if let Some(incident) = incident {
             let Self { app, task, selection: SeriesSelection { tags: selected, .. }, .. } = &self;
+            let paths = self.paths_for(selected);
             let past = look_back::around(&self, &paths, selected, &incident).await;
             return past_incident::explain(app, Some(task), selected, &incident, &past).await;
         }
@@ -222,6 +221,16 @@ impl Inquiry<'_> {
             Some(at) => earlier_time::explain(&self, &paths, at).await,
             None => self.present(&paths).await,
         }
+    }
+
+    fn selected(&self, paths: impl Iterator<Item = AlertPath>) -> Vec<AlertPath> {
+        let nodes = &self.selection.nodes;
+        paths.filter(|path| nodes.is_empty() || nodes.contains(&path.alert.id)).collect()
+    }
+
+    /// The selected paths, with the vars of the override that matches a series.
+    fn paths_for(&self, series: &Tags) -> Vec<AlertPath> {
+        self.selected(self.plan.alert_paths_for(series))
     }
 
     async fn present(&self, paths: &[AlertPath]) -> ExplainResult<Explanation> {
@@ -253,9 +262,10 @@ impl Inquiry<'_> {
             lateness: self.settings.lateness,
             now: clock::now(),
         };
+        let own_paths: Vec<_> = samples.all.iter().map(|one| self.paths_for(&one.tags)).collect();
         let (stories, mut notes) = block_in_place(|| {
             let mut stories = Vec::new();
-            for sample in &samples.all {
+            for (sample, paths) in samples.all.iter().zip(&own_paths) {
                 let trace = copy.trace_latest(sample, &samples);
                 let reached = paths.iter().filter(|path| sample.reaches(path));
                 stories

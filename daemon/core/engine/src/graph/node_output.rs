@@ -333,6 +333,17 @@ impl Out<'_> {
         self.context.now
     }
 
+    /// The result of `now()`: in a batch task, the scheduled time of its query.
+    #[inline]
+    pub(crate) fn script_now(&self) -> Time {
+        if self.context.scheduled == Time(0) { self.context.now } else { self.context.scheduled }
+    }
+
+    /// The following messages derive from the query that was scheduled for this time.
+    pub(crate) fn set_scheduled(&mut self, time: Time) {
+        self.context.scheduled = time;
+    }
+
     /// True if a time is too far ahead of the clock to advance a node's own time.
     pub(crate) fn is_ahead(&self, time: Time) -> bool {
         time > self.context.now.plus(self.info.lead)

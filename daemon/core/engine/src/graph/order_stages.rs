@@ -186,6 +186,8 @@ fn carry_out(
     match output {
         Output::Message(message, marks) => {
             context.input = input;
+            slots[0].info.has_peer =
+                marks.timing == Timing::InOrder && slots[0].stage(input).has_peer_of(&message);
             let outer = std::mem::replace(&mut context.marks, marks);
             enter(slots, message.borrowed(), context, world);
             context.marks = outer;
@@ -219,6 +221,18 @@ fn rewind(slots: &mut [Slot], group: &Group, by: Duration) {
 impl Out<'_> {
     pub(crate) fn timing(&self) -> Timing {
         self.context.marks.timing
+    }
+
+    /// True if the node's next message is certain to be a *peer* of the current one: a point of the
+    /// same group and time. Call it once for each point.
+    #[inline]
+    pub(crate) fn take_announced_peer(&mut self) -> bool {
+        std::mem::take(&mut self.info.has_peer)
+    }
+
+    /// Tells the next node that a peer will follow the point that is about to be emitted.
+    pub(crate) fn announce_peer(&mut self) {
+        self.tail[0].info.has_peer = true;
     }
 
     /// True if the node has a stage. Whatever reaches it out of order has then come too late.

@@ -39,7 +39,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use alert::{Level, MAX_ANNOTATIONS};
-use model::{Duration, Str};
+use model::{Duration, Str, Tags};
 use tick::ast::ExprKind;
 use tick::{ArgType, Lambda, Shape, Signature};
 
@@ -53,6 +53,7 @@ pub use self::run::inspect::{HeldAlert, Hold};
 pub(crate) use self::run::{AlertNode, WatchedGroups};
 use super::deadman::{Deadman, DeadmanNode};
 use super::{Args, NodeDefinition, NodeKind, Property, RunningNode, StartContext, ensure};
+use crate::overrides::Variants;
 use crate::plan::needed_names::needed_by;
 use crate::plan::{AlertOptions, Condition, Lookback, Ordering, fingerprint, is_always_true};
 
@@ -186,9 +187,53 @@ pub(crate) struct Alert {
     pub(crate) handlers: Vec<InlineHandler>,
     /// Set if a `deadman` call has created this alert.
     deadman: Option<Deadman>,
+    /// What the node is with the vars of overrides. `None` if none of them changes it.
+    pub(crate) variants: Option<Arc<Variants<Self>>>,
 }
 
 impl Alert {
+    /// The node with the task's own vars, and then each of its variants.
+    pub(crate) fn with_variants(&self) -> impl Iterator<Item = &Self> {
+        std::iter::once(self).chain(self.variants.iter().flat_map(|variants| &variants.all))
+    }
+
+    /// The variant for a series with these tags, and the label of the override that selects it.
+    pub(crate) fn for_tags(&self, tags: &Tags) -> (&Self, Option<&Str>) {
+        let found = self.variants.as_ref().and_then(|variants| {
+            let entry = variants.table.first_match(tags)?;
+            Some((&variants.all[usize::from(entry.variant)], Some(&entry.label)))
+        });
+        found.unwrap_or((self, None))
+    }
+
+    /// Finds the errors in all that an override can change.
+    pub(crate) fn check_variant(&self) -> Result<(), String> {
+        self.validate()?;
+        self.check_templates()?;
+        let settings = crate::Settings::new(Str::default(), Vec::new());
+        conditions::Conditions::compile(self, &settings).map(drop)
+    }
+
+    pub(crate) fn has_same_handlers(&self, other: &Self) -> bool {
+        self.handlers.iter().zip(&other.handlers).all(|(own, other)| own.options == other.options)
+    }
+
+    fn has_same_texts(&self, other: &Self) -> bool {
+        self.message == other.message
+            && self.details == other.details
+            && self.annotations == other.annotations
+    }
+
+    /// The conditions, and then the reset conditions.
+    pub(crate) fn lambdas(&self) -> impl Iterator<Item = &Lambda> {
+        self.conditions.iter().chain(&self.resets).flatten()
+    }
+
+    /// The tags in its ID, in which an empty name stands for all. `None` if the template is invalid.
+    pub(crate) fn id_tags(&self) -> Option<Box<[String]>> {
+        Some(templates::Templates::parse(self, &jiff::tz::TimeZone::UTC).ok()?.id_tags)
+    }
+
     /// Puts `prefix` before the names that tasks share: the topic and the categories.
     pub(crate) fn add_prefix(&mut self, prefix: &str) {
         // Without a prefix, `inhibit('')` would reach every alert that has no category.
@@ -256,6 +301,7 @@ impl Alert {
             needs_all: self.all,
             topic: Some(self.topic.clone()).filter(|topic| !topic.is_empty()),
             deadman: self.deadman_interval(),
+            overridden_by: None,
         }
     }
 
@@ -283,7 +329,10 @@ impl Alert {
 
     /// The longer of `.for()` and `.keepFor()`.
     pub(crate) fn longest_wait(&self) -> Duration {
-        self.delay.max(self.keep).unwrap_or_default()
+        self.with_variants()
+            .filter_map(|alert| alert.delay.max(alert.keep))
+            .max()
+            .unwrap_or_default()
     }
 
     /// True if one point can set a level that lasts, and that isn't sent again for each point.
@@ -294,15 +343,33 @@ impl Alert {
     /// True if the same points raise the same levels as in `other`.
     pub(crate) fn judges_like(&self, other: &Self) -> bool {
         let texts = |alert: &Self| {
-            alert.conditions.each_ref().map(|condition| condition.as_ref().map(Lambda::to_string))
+            let texts = alert.conditions.each_ref().map(|own| own.as_ref().map(Lambda::to_string));
+            (alert.delay, texts)
         };
-        self.delay == other.delay && texts(self) == texts(other)
+        self.with_variants().map(texts).eq(other.with_variants().map(texts))
+            && self.choices().eq(other.choices())
+    }
+
+    /// The label and the variant of each override.
+    fn choices(&self) -> impl Iterator<Item = (&Str, u16)> {
+        let entries = self.variants.iter().flat_map(|variants| variants.table.entries());
+        entries.map(|entry| (&entry.label, entry.variant))
+    }
+
+    /// True if the conditions of each group make the same [calls](Self::function_calls) as in `other`.
+    pub(crate) fn calls_like(&self, other: &Self) -> bool {
+        let all = || self.with_variants().map(Self::function_calls);
+        let others = || other.with_variants().map(Self::function_calls);
+        let own = self.function_calls();
+        all().chain(others()).all(|calls| calls == own)
+            || (all().eq(others()) && self.choices().eq(other.choices()))
     }
 
     /// True if a condition may hold for a low value, such as a count of zero.
     pub(crate) fn has_lower_limit(&self) -> bool {
         use tick::ast::BinaryOp::{Equal, Less, LessEqual, NotEqual};
-        let mut parts = self.conditions.iter().flatten().flat_map(|lambda| lambda.expr.walk());
+        let conditions = self.with_variants().flat_map(|alert| &alert.conditions).flatten();
+        let mut parts = conditions.flat_map(|lambda| lambda.expr.walk());
         parts.any(|expr| {
             matches!(expr.kind, ExprKind::Binary { op: Less | LessEqual | Equal | NotEqual, .. })
         })
@@ -310,7 +377,7 @@ impl Alert {
 
     /// The numbers that its conditions compare a field with.
     pub(crate) fn thresholds(&self, field: &str) -> Vec<f64> {
-        let lambdas = self.conditions.iter().chain(&self.resets).flatten();
+        let lambdas = self.with_variants().flat_map(Self::lambdas);
         lambdas.flat_map(|lambda| thresholds(&lambda.expr, field)).collect()
     }
 
@@ -419,7 +486,7 @@ impl NodeDefinition for Alert {
     }
 
     fn needed_names(&self) -> Vec<Str> {
-        needed_by(self.conditions.iter().chain(&self.resets).flatten())
+        needed_by(self.lambdas())
     }
 
     fn needs_configuration(&self) -> bool {
@@ -427,7 +494,8 @@ impl NodeDefinition for Alert {
     }
 
     fn lookback(&self) -> Lookback {
-        self.delay.filter(|delay| delay.0 > 0).map_or(Lookback::None, Lookback::Condition)
+        let longest = self.with_variants().filter_map(|alert| alert.delay).max();
+        longest.filter(|delay| delay.0 > 0).map_or(Lookback::None, Lookback::Condition)
     }
 
     fn validate(&self) -> Result<(), String> {

@@ -151,7 +151,7 @@ impl Transform for EvalNode {
         if states.is_empty() {
             *states = vec![FunctionState::default(); self.steps.len()];
         }
-        match self.evaluate(states, point, out.now()) {
+        match self.evaluate(states, point, out.script_now()) {
             Ok(new) => return Step::Replace(new),
             // A quiet `eval` does not even count errors.
             Err(_) if out.is_quiet() => {}
@@ -162,6 +162,10 @@ impl Transform for EvalNode {
             Err(Failure::Other(error)) => out.error(format_args!("{CONTEXT}: {error}")),
         }
         Step::Drop
+    }
+
+    fn reads_aggregates(&self) -> bool {
+        self.steps.iter().any(|step| step.expression.reads_aggregates())
     }
 
     fn end_batch(_: &mut Self::State, _: &mut Batch) {}
@@ -184,7 +188,11 @@ impl EvalNode {
         }
         for (i, (step, state)) in steps.iter().zip(states).enumerate() {
             let value = step.expression.evaluate(point, results, now, &work, state);
-            let value = value.map_err(|error| Failure::Lambda(i, error))?;
+            let value = match value {
+                // The other results may be known, and enough for an alert.
+                Err(EvalError::Unknown) => LValue::Float(f64::NAN),
+                value => value.map_err(|error| Failure::Lambda(i, error))?,
+            };
             if let LValue::Str(text) = &value {
                 // The limit for a single string does not bound the memory of many.
                 bytes += text.len();

@@ -233,15 +233,17 @@ impl K8sAutoscaleNode {
                 .cloned()
                 .collect()
         };
-        let wanted = match self.replicas.evaluate(view, extra.as_slice(), out.now(), &work, state) {
-            Ok(LValue::Int(wanted)) => Ok(wanted),
-            Ok(other) => Err(format!("expected an int, got {}", other.kind())),
-            Err(EvalError::FirstReading) => return,
-            Err(_) if out.is_other_part(view, &inputs()) => return,
-            Err(error) => {
-                Err(error_hints::for_lambda(&error, self.replicas.references(), view).to_string())
-            }
-        };
+        let wanted =
+            match self.replicas.evaluate(view, extra.as_slice(), out.script_now(), &work, state) {
+                Ok(LValue::Int(wanted)) => Ok(wanted),
+                Ok(other) => Err(format!("expected an int, got {}", other.kind())),
+                Err(EvalError::FirstReading | EvalError::Unknown) => return,
+                Err(_) if out.is_other_part(view, &inputs()) => return,
+                Err(error) => {
+                    Err(error_hints::for_lambda(&error, self.replicas.references(), view)
+                        .to_string())
+                }
+            };
         let wanted = wanted.map_err(|e| format!("failed to evaluate the replicas expression: {e}"));
         let max = if *max > 0 { *max } else { i64::from(i32::MAX) };
         let wanted = out.ok(wanted).map_or(current, |wanted| wanted.min(max).max(*min));

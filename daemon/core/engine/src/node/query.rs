@@ -255,6 +255,14 @@ struct QueryNode {
 }
 
 impl QueryNode {
+    fn emit(&mut self, batch: &Batch, out: &mut Out<'_>) {
+        self.last_result = Some(out.now());
+        self.batches += 1;
+        self.points += batch.points.len() as i64;
+        out.report_activity(&self.expiring, SourceActivity::Data);
+        out.batch(batch);
+    }
+
     /// True if an outage has held back queries that the node has yet to make up.
     fn is_held_back(&self) -> bool {
         match self.next {
@@ -268,13 +276,10 @@ impl QueryNode {
 impl RunningNode for QueryNode {
     fn point(&mut self, _: &GroupedPoint, _: &mut Out<'_>) {}
 
-    /// Emits a recorded batch or a query result.
+    /// Emits a recorded batch.
     fn batch(&mut self, batch: &Batch, out: &mut Out<'_>) {
-        self.last_result = Some(out.now());
-        self.batches += 1;
-        self.points += batch.points.len() as i64;
-        out.report_activity(&self.expiring, SourceActivity::Data);
-        out.batch(batch);
+        out.set_scheduled(self.statement.scheduled_time(batch));
+        self.emit(batch, out);
     }
 
     fn wakes_at(&self) -> Option<Time> {
@@ -351,8 +356,9 @@ impl RunningNode for QueryNode {
         }
         let (batches, filled) = self.statement.batches(tick, series);
         out.ok(filled);
+        out.set_scheduled(tick);
         let mut emit = |out: &mut Out<'_>| {
-            batches[..found].iter().for_each(|batch| self.batch(batch, out));
+            batches[..found].iter().for_each(|batch| self.emit(batch, out));
             batches[found..].iter().for_each(|batch| out.filled(batch));
             self.empty.handle_result(tick, &batches, &self.statement, out);
         };

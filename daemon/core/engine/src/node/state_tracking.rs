@@ -120,6 +120,10 @@ impl Transform for StateNode {
         if is_cut_short { Step::AtLeast(point) } else { Step::Replace(point) }
     }
 
+    fn reads_aggregates(&self) -> bool {
+        self.condition.reads_aggregates()
+    }
+
     fn rewind(state: &mut GroupState, by: Duration) {
         if let Some((since, _)) = &mut state.streak {
             *since = since.minus(by);

@@ -3,6 +3,7 @@
 //! A batch is emitted even if all of its points are dropped.
 
 use model::{Batch, BatchPoint, Duration, Group};
+use tick::lambda::Aggregate;
 
 use super::RunningNode;
 use crate::ClockStep;
@@ -24,6 +25,21 @@ pub(super) enum Step {
 impl Step {
     pub(super) fn keep_if(keep: bool) -> Self {
         if keep { Self::Keep } else { Self::Drop }
+    }
+
+    /// Removes the results of rolling aggregates, so that later nodes don't write them anywhere.
+    #[inline(never)]
+    fn without_aggregates(self, point: PointView<'_>) -> Self {
+        let strip = |point: BatchPoint| {
+            let fields = point.fields.iter().filter(|(name, _)| !Aggregate::is_name(name));
+            BatchPoint { fields: fields.cloned().collect(), ..point }
+        };
+        match self {
+            Self::Drop => Self::Drop,
+            Self::Keep => Self::Replace(strip(point.to_batch_point())),
+            Self::Replace(new) => Self::Replace(strip(new)),
+            Self::AtLeast(new) => Self::AtLeast(strip(new)),
+        }
     }
 }
 
@@ -57,14 +73,21 @@ pub(super) trait Transform: Send + Sized + 'static {
         false
     }
 
+    /// True if the node's points have fields with the results of its rolling aggregates.
+    fn reads_aggregates(&self) -> bool {
+        false
+    }
+
     fn into_node(self) -> Box<dyn RunningNode> {
-        Box::new(TransformNode { transform: self, groups: Groups::default() })
+        let reads_aggregates = self.reads_aggregates();
+        Box::new(TransformNode { transform: self, groups: Groups::default(), reads_aggregates })
     }
 }
 
 struct TransformNode<T: Transform> {
     transform: T,
     groups: Groups<T::State>,
+    reads_aggregates: bool,
 }
 
 impl<T: Transform> RunningNode for TransformNode<T> {
@@ -92,7 +115,8 @@ impl<T: Transform> RunningNode for TransformNode<T> {
             return;
         }
         let state = self.groups.entry(&point.group, T::State::default);
-        match self.transform.apply(state, point.view(), out) {
+        let step = self.transform.apply(state, point.view(), out);
+        match if self.reads_aggregates { step.without_aggregates(point.view()) } else { step } {
             Step::Drop => {}
             Step::Keep => out.point(point),
             Step::Replace(new) => out.point(&point.with(new)),
@@ -108,7 +132,8 @@ impl<T: Transform> RunningNode for TransformNode<T> {
         let mut points = Vec::with_capacity(batch.points.len());
         let mut allowance = out.allowance();
         for point in views(batch) {
-            match self.transform.apply(state, point, out) {
+            let step = self.transform.apply(state, point, out);
+            match if self.reads_aggregates { step.without_aggregates(point) } else { step } {
                 Step::Drop => {}
                 Step::Keep => points.push(point.to_batch_point()),
                 Step::Replace(new) | Step::AtLeast(new) => {

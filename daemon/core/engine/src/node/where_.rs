@@ -45,5 +45,9 @@ impl Transform for WhereNode {
         Step::keep_if(result == Some(true))
     }
 
+    fn reads_aggregates(&self) -> bool {
+        self.0.reads_aggregates()
+    }
+
     fn end_batch(_: &mut Self::State, _: &mut Batch) {}
 }

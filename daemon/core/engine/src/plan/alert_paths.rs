@@ -1,8 +1,8 @@
 //! The way from the sources of a plan to each of its alerts, for explaining it to people.
 
 use alert::Level;
-use model::{Duration, Str};
-use tick::ast::ExprKind;
+use model::{Duration, Str, Tags};
+use tick::lambda::input_names;
 use tick::{Lambda, TaskType};
 
 use super::tags::condition_of;
@@ -51,25 +51,29 @@ pub struct AlertOptions {
     pub topic: Option<Str>,
     /// The interval, if it is the alert of a `deadman`.
     pub deadman: Option<Duration>,
+    /// The label of the override that the conditions, `delay` and `keep` come from.
+    pub overridden_by: Option<Str>,
 }
 
 pub struct Condition {
     pub lambda: Lambda,
     /// The lambda as text, with the values of its vars filled in.
     pub text: String,
+    references: Vec<Str>,
 }
 
 impl Condition {
     pub(crate) fn from_lambda(lambda: &Lambda) -> Self {
-        Self { lambda: lambda.clone(), text: describe_condition(lambda) }
+        Self {
+            lambda: lambda.clone(),
+            text: describe_condition(lambda),
+            references: input_names(&lambda.expr).collect(),
+        }
     }
 
-    /// The fields and tags that it refers to, with repetitions.
+    /// The fields, tags and rolling aggregates that it refers to, with repetitions.
     pub fn references(&self) -> impl Iterator<Item = &Str> {
-        self.lambda.expr.walk().filter_map(|part| match &part.kind {
-            ExprKind::Reference(name) => Some(name),
-            _ => None,
-        })
+        self.references.iter()
     }
 
     /// The numbers that it compares a field with.
@@ -79,10 +83,25 @@ impl Condition {
 }
 
 impl Plan {
-    /// One path for each alert node.
+    /// One path for each alert node, with the task's own vars.
     pub fn alert_paths(&self) -> impl Iterator<Item = AlertPath> {
-        self.nodes.iter().filter_map(|node| {
-            let options = node.get::<Alert>()?.options();
+        self.paths(None)
+    }
+
+    /// Like [`Plan::alert_paths`], with the vars that apply to a series with these tags.
+    pub fn alert_paths_for(&self, tags: &Tags) -> impl Iterator<Item = AlertPath> + use<'_> {
+        self.paths(Some(tags.clone()))
+    }
+
+    fn paths(&self, tags: Option<Tags>) -> impl Iterator<Item = AlertPath> {
+        self.nodes.iter().filter_map(move |node| {
+            let own = node.get::<Alert>()?;
+            let (variant, label) = tags.as_ref().map_or((own, None), |tags| own.for_tags(tags));
+            let options = AlertOptions {
+                topic: own.options().topic,
+                overridden_by: label.cloned(),
+                ..variant.options()
+            };
             let ids = lineage(&self.nodes, node.id);
             let before = ids.range(1..node.id).map(|id| self.path_node(&self.nodes[*id]));
             Some(AlertPath { before: before.collect(), alert: self.path_node(node), options })
@@ -130,7 +149,7 @@ impl Plan {
     }
 
     /// For each node: true if its groups may differ in this tag.
-    fn grouped_by(&self, tag: &Str) -> Vec<bool> {
+    pub(super) fn grouped_by(&self, tag: &Str) -> Vec<bool> {
         let mut is_grouped = vec![self.task_type() == TaskType::Batch];
         for node in &self.nodes[1..] {
             let from_grouping = node.get().and_then(FromDefinition::own_grouping);

@@ -7,11 +7,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, LazyLock};
 
 use model::{Duration, Str};
-use tick::ast::Pos;
-use tick::{CallError, Description, NodeRef, Signature, TaskType, Value};
+use tick::ast::{ExprKind, Pos, Program};
+use tick::lambda::{outside_aggregates, rate_period};
+use tick::{CallError, Description, Inputs, Lambda, NodeRef, Signature, TaskType, Value, Var};
 
-use super::fingerprint::Calls;
-use super::{Link, PlanError, PlannedNode};
+use super::fingerprint::{hash, hash_value};
+use super::{Definition, Link, PlanError, PlannedNode};
 use crate::column::{Reading, Selects};
 use crate::node::alert::{Alert, AlertPart};
 use crate::node::noop::{self, NoOp};
@@ -60,7 +61,15 @@ fn can_follow(kind: &NodeKind, parent: &NodeKind) -> bool {
 
 pub(super) struct PlanBuilder<'a> {
     functions: &'a Functions,
-    nodes: Vec<PlannedNode>,
+    pub(super) nodes: Vec<PlannedNode>,
+    /// The vars that the script declares, once it has been evaluated.
+    pub(super) vars: BTreeMap<String, Var>,
+    pub(super) has_overrides: bool,
+    pub(super) calculates_with_times: bool,
+    /// The lambdas of each node, by its id.
+    lambdas: BTreeMap<usize, Vec<Lambda>>,
+    /// All calls so far, if they are wanted.
+    log: Option<Vec<LoggedCall>>,
     /// Numbers used in node names so far.
     numbers: usize,
     /// The node that each [`NodeRef`] stands for and, if it is an alert, the part.
@@ -69,9 +78,69 @@ pub(super) struct PlanBuilder<'a> {
     pos: Pos,
 }
 
+/// A chain or property call, for comparing two evaluations of a script.
+pub(super) struct LoggedCall {
+    pub(super) node: usize,
+    pub(super) name: String,
+    pub(super) is_property: bool,
+    /// A hash of the arguments.
+    pub(super) arguments: u64,
+}
+
 impl<'a> PlanBuilder<'a> {
     pub(super) fn new(functions: &'a Functions) -> Self {
-        Self { functions, nodes: Vec::new(), numbers: 0, objects: Vec::new(), pos: Pos::default() }
+        Self {
+            functions,
+            nodes: Vec::new(),
+            vars: BTreeMap::new(),
+            has_overrides: false,
+            calculates_with_times: false,
+            lambdas: BTreeMap::new(),
+            log: None,
+            numbers: 0,
+            objects: Vec::new(),
+            pos: Pos::default(),
+        }
+    }
+
+    pub(super) fn with_log(functions: &'a Functions) -> Self {
+        Self { log: Some(Vec::new()), ..Self::new(functions) }
+    }
+
+    pub(super) fn log(&self) -> &[LoggedCall] {
+        self.log.as_deref().unwrap_or_default()
+    }
+
+    /// Adds the nodes of a script.
+    pub(super) fn evaluate(
+        mut self,
+        program: &Program,
+        definition: Definition<'_>,
+    ) -> Result<Self, PlanError> {
+        let Definition { task_type, vars, template, .. } = definition;
+        let inputs = Inputs { task_type, vars, allow_missing: template };
+        self.vars = tick::evaluate(program, inputs, &mut self).map_err(PlanError)?;
+        Ok(self)
+    }
+
+    /// Records a call of a node, and what its lambdas need.
+    fn note_call(&mut self, id: usize, name: &str, is_property: bool, args: &[Value]) {
+        if let Some(log) = &mut self.log {
+            let arguments = hash(args.iter().map(hash_value).collect::<Vec<_>>());
+            log.push(LoggedCall { node: id, name: name.to_owned(), is_property, arguments });
+        }
+        // In a batch task, `now()` is the scheduled time of the query.
+        let is_stream = self.nodes[0].get::<Stream>().is_some();
+        let node = &mut self.nodes[id];
+        node.calls.add(name, args);
+        for lambda in Args(args).lambdas() {
+            node.is_nondeterministic |=
+                lambda.calls(&["rand"]) || (is_stream && lambda.calls(&["now"]));
+            node.has_stateful_lambda |= is_stateful(&lambda);
+            node.rate_period = node.rate_period.max(rate_period(&lambda.expr));
+            self.calculates_with_times |= !is_stream && lambda.calculates_with_times();
+            self.lambdas.entry(id).or_default().push(lambda);
+        }
     }
 
     /// Adds a node as the child of its parents, or as a watcher of the first. Returns its id.
@@ -95,26 +164,10 @@ impl<'a> PlanBuilder<'a> {
         for (input, parent) in parents.iter().enumerate() {
             push(&mut self.nodes[*parent].children, Link { node: id, input });
         }
-        self.nodes.push(PlannedNode {
-            id,
-            name: name(kind.label, self.numbers - 1),
-            kind,
-            pos: self.pos,
-            lead: Duration(inherited.saturating_add(definition.lead().0)),
-            definition: definition.into(),
-            provides,
-            inputs,
-            children: Arc::default(),
-            watchers: Arc::default(),
-            observers: Arc::default(),
-            readings: Box::default(),
-            arguments: 0,
-            calls: Calls::default(),
-            quiet: false,
-            is_nondeterministic: false,
-            has_stateful_lambda: false,
-            rate_period: None,
-        });
+        let lead = Duration(inherited.saturating_add(definition.lead().0));
+        let name = name(kind.label, self.numbers - 1);
+        let node = PlannedNode::new(id, name, kind, definition.into(), provides);
+        self.nodes.push(PlannedNode { pos: self.pos, lead, inputs, ..node });
         if let Some(watched) = watched {
             push(&mut self.nodes[watched].watchers, id);
             if self.nodes[watched].children.is_empty() {
@@ -197,6 +250,7 @@ impl<'a> PlanBuilder<'a> {
                     .map_err(|error| PlanError::at(Pos::default(), error))?;
             }
         }
+        self.nodes = super::rolling::insert(self.nodes, &self.lambdas)?;
         let order = order(&self.nodes);
         // A few `union` nodes are enough to multiply the paths exponentially.
         let mut paths = vec![1; self.nodes.len()];
@@ -247,17 +301,11 @@ fn check_arguments(count: usize) -> Result<(), String> {
     ensure(count <= MAX_ARGUMENTS, error)
 }
 
-fn is_nondeterministic(args: &[Value]) -> bool {
-    args.iter().any(|arg| matches!(arg, Value::Lambda(lambda) if lambda.calls(&["now", "rand"])))
-}
-
-fn has_stateful_lambda(args: &[Value]) -> bool {
+/// True if the lambda remembers earlier points, other than in its rolling aggregates.
+fn is_stateful(lambda: &Lambda) -> bool {
     const STATEFUL: [&str; 4] = ["count", "rate", "sigma", "spread"];
-    args.iter().any(|arg| matches!(arg, Value::Lambda(lambda) if lambda.calls(&STATEFUL)))
-}
-
-fn rate_period(args: &[Value]) -> Option<Duration> {
-    Args(args).lambdas().iter().filter_map(|lambda| tick::lambda::rate_period(&lambda.expr)).max()
+    outside_aggregates(&lambda.expr)
+        .any(|expr| matches!(&expr.kind, ExprKind::Call(call) if STATEFUL.contains(&&*call.name)))
 }
 
 impl tick::Builder for PlanBuilder<'_> {
@@ -299,10 +347,7 @@ impl tick::Builder for PlanBuilder<'_> {
             self.nodes[id].calls.add(name, &[]);
             return self.property(node, property, args);
         }
-        self.nodes[id].calls.add(name, &args);
-        self.nodes[id].is_nondeterministic = is_nondeterministic(&args);
-        self.nodes[id].has_stateful_lambda = has_stateful_lambda(&args);
-        self.nodes[id].rate_period = rate_period(&args);
+        self.note_call(id, name, false, &args);
         Ok(node)
     }
 
@@ -316,14 +361,12 @@ impl tick::Builder for PlanBuilder<'_> {
         let node = &mut self.nodes[id];
         check_arguments(node.arguments as usize + args.len()).map_err(CallError::Calling)?;
         node.arguments += args.len() as u32;
-        node.is_nondeterministic |= is_nondeterministic(&args);
-        node.has_stateful_lambda |= has_stateful_lambda(&args);
-        node.rate_period = node.rate_period.max(rate_period(&args));
         if name == QUIET.name {
             node.quiet = true;
             return Ok(self.refer(id, part));
         }
-        node.calls.add(name, &args);
+        self.note_call(id, name, true, &args);
+        let node = &mut self.nodes[id];
         if let Some(alert) = node.get_mut::<Alert>() {
             part = alert.call(part, name, Args(&args)).map_err(CallError::Calling)?;
         } else {
@@ -354,7 +397,7 @@ impl tick::Builder for PlanBuilder<'_> {
 
     fn option(&mut self, node: NodeRef, name: &str, args: Vec<Value>) -> Result<(), CallError> {
         let id = self.id(node);
-        self.nodes[id].calls.add(name, &args);
+        self.note_call(id, name, true, &args);
         let call = self.nodes[id].get_mut::<UdfCall>();
         call.map_or(Ok(()), |call| call.set_option(name, &args)).map_err(CallError::Plain)
     }

@@ -109,6 +109,8 @@ impl Fingerprints {
             "stats" => (counted, counted, counted),
             // An `httpOut` would go on serving the groups that a new filter excludes.
             "log" | "http_out" => (exact, first.output, first.exact),
+            // It keeps the state of each aggregate that stays, and the next node has their texts.
+            "rolling" => (chain(0, |input| input.output), first.output, exact),
             // It emits nothing but its total.
             "cumulativeSum" => (total.unwrap_or(computed), total.unwrap_or(computed), exact),
             _ => (total.unwrap_or(computed), computed, exact),

@@ -15,21 +15,27 @@ const PASSING: [&str; 5] = ["eval", "where", "default", "log", "http_out"];
 impl Plan {
     /// For INFO, WARNING and CRITICAL: true if this alert node judges the count or sum of a window,
     /// and zero meets its condition.
-    pub(crate) fn levels_at_zero(&self, name: &str) -> [bool; 3] {
-        self.node_named(name).and_then(|alert| self.low_totals(alert)).unwrap_or_default().1
+    pub(crate) fn levels_at_zero(&self, name: &str, variant: &Alert) -> [bool; 3] {
+        self.node_named(name).and_then(|node| self.low_totals(node, variant)).unwrap_or_default().1
     }
 
     /// True if an alert has [such a level](Self::levels_at_zero) for the window with this name.
     pub(crate) fn judges_low_totals(&self, name: &str) -> bool {
-        let mut found = self.nodes.iter().filter_map(|node| self.low_totals(node));
+        let mut found = self.nodes.iter().flat_map(|node| {
+            let variants = node.get::<Alert>().into_iter().flat_map(Alert::with_variants);
+            variants.filter_map(|alert| self.low_totals(node, alert))
+        });
         found.any(|(windows, levels)| {
             levels.contains(&true) && windows.iter().any(|window| *window.name == *name)
         })
     }
 
     /// The windows whose totals an alert node judges, and the levels that zero would give.
-    fn low_totals(&self, node: &PlannedNode) -> Option<(Vec<&PlannedNode>, [bool; 3])> {
-        let alert = node.get::<Alert>()?;
+    fn low_totals(
+        &self,
+        node: &PlannedNode,
+        alert: &Alert,
+    ) -> Option<(Vec<&PlannedNode>, [bool; 3])> {
         let input = self.chain_before(node).find(|node| !PASSING.contains(&node.kind.label))?;
         let windows = self.totalled_windows(input, false);
         if windows.is_empty() {

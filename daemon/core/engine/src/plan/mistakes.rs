@@ -1,6 +1,7 @@
 //! Finds what is probably a mistake in a script. The original accepts these scripts, so they are
 //! not rejected.
 
+use tick::TaskType;
 use tick::ast::{BinaryOp, Expr, ExprKind, Program};
 
 use super::{Plan, PlannedNode};
@@ -11,7 +12,9 @@ impl Plan {
     pub fn likely_mistakes(&self, program: &Program) -> Vec<String> {
         let expressions = || program.expressions().flat_map(Expr::walk);
         let mut found: Vec<_> = expressions().filter_map(constant_comparison).collect();
-        found.extend(expressions().filter_map(clock_reading));
+        if self.task_type() == TaskType::Stream {
+            found.extend(expressions().filter_map(clock_reading));
+        }
         // Only `eval` can make a field that is a duration.
         if self.nodes.iter().all(|node| node.kind.label != "eval") {
             found.extend(expressions().filter_map(duration_comparison));

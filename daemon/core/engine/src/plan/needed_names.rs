@@ -11,7 +11,8 @@ use super::{Plan, PlannedNode};
 use crate::task_index::Filter;
 
 /// The labels of the nodes that pass on points with the same fields and tags.
-const KEEP_NAMES: [&str; 7] = ["from", "where", "window", "groupby", "sample", "barrier", "log"];
+const KEEP_NAMES: [&str; 8] =
+    ["from", "where", "window", "rolling", "groupby", "sample", "barrier", "log"];
 
 impl Plan {
     /// For each `from` on the root: the names that are needed in its points, with the line of the

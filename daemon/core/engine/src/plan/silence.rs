@@ -4,6 +4,7 @@
 //! that [`Sources`] describes them. After a `barrier`, the script has decided what silence means.
 
 use model::{Duration, Str};
+use tick::lambda::Reduction;
 
 use super::tags::condition_of;
 use super::{Plan, PlannedNode};
@@ -11,6 +12,7 @@ use crate::group::Grouping;
 use crate::node::Edge;
 use crate::node::alert::Alert;
 use crate::node::from::FromDefinition;
+use crate::node::rolling::Rolling;
 use crate::source::Sources;
 use crate::task::Settings;
 
@@ -64,7 +66,9 @@ impl Plan {
     pub(crate) fn sources_to_describe(&self, settings: &Settings) -> Option<Sources> {
         let lateness = self.lateness(settings);
         let has_timers = |node: &PlannedNode| {
-            self.alert_silence_of(node).is_some() || self.closes_without_points(node)
+            self.alert_silence_of(node).is_some()
+                || self.closes_without_points(node)
+                || self.rolls_over_series(node)
         };
         (lateness.0 > 0 && self.nodes.iter().any(has_timers)).then(|| {
             let timed = self.nodes.iter().filter(|node| has_timers(node));
@@ -149,6 +153,29 @@ impl Plan {
         })
     }
 
+    /// True if a node computes rolling aggregates of the task's input.
+    fn rolls_over_series(&self, node: &PlannedNode) -> bool {
+        node.get::<Rolling>().is_some() && self.follows_series(node)
+    }
+
+    /// Like [`Plan::window_silence`], for a node that computes rolling aggregates.
+    pub(crate) fn rolling_silence(&self, name: &str) -> Option<WindowSilence> {
+        let node = self.node_named(name).filter(|node| self.rolls_over_series(node))?;
+        Some(WindowSilence {
+            counts_matches: self.rolls_over_matches(node, &[Reduction::Count, Reduction::Sum]),
+            trusts_group: self.counted_grouping(node).is_some(),
+            precision: self.time_precision(name),
+            readers: self.silence_readers(name),
+        })
+    }
+
+    /// True if a node has a filter before it, and computes one of these rolling aggregates.
+    fn rolls_over_matches(&self, node: &PlannedNode, reductions: &[Reduction]) -> bool {
+        node.get::<Rolling>().is_some_and(|rolling| rolling.has_any(reductions))
+            && self.follows_series(node)
+            && self.chain_before(node).any(|node| condition_of(node).is_some())
+    }
+
     /// True if a window has a filter before it, and one of these functions after it.
     fn counts_matches(&self, window: &PlannedNode, functions: &[&str]) -> bool {
         let mut children = window.children.iter().map(|link| self.nodes[link.node].kind.label);
@@ -159,7 +186,8 @@ impl Plan {
     /// The tags of the groups in which a window counts matching points. A health check that has its
     /// result in a tag goes on in another series of its group when it stops failing.
     fn counted_grouping(&self, node: &PlannedNode) -> Option<Vec<Str>> {
-        if !self.closes_without_points(node) || !self.counts_matches(node, &["count"]) {
+        let counts = self.closes_without_points(node) && self.counts_matches(node, &["count"]);
+        if !counts && !self.rolls_over_matches(node, &[Reduction::Count]) {
             return None;
         }
         self.group_tags(node).filter(|tags| !tags.is_empty())

@@ -17,7 +17,7 @@ use crate::node::query::QueryDefinition;
 use crate::node::where_::Where;
 
 /// The labels of the nodes that pass on each point with all the tags that it is meant to have.
-const KEEP_TAGS: [&str; 21] = [
+const KEEP_TAGS: [&str; 22] = [
     "alert",
     "barrier",
     "batch",
@@ -31,6 +31,7 @@ const KEEP_TAGS: [&str; 21] = [
     "http_post",
     "log",
     "query",
+    "rolling",
     "sample",
     "shift",
     "sideload",

@@ -42,6 +42,19 @@ pub enum GroupState {
     /// An alert node has had data, and the alert is neither on nor pending.
     Ok,
     Active(Box<ActiveAlert>),
+    /// The rolling aggregates of the next node, sorted by name.
+    Rolling(Vec<RollingValue>),
+}
+
+/// The last result of a rolling aggregate.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct RollingValue {
+    /// `sumOver("failed", 1h)`
+    pub name: Str,
+    /// `None` if it's unknown.
+    pub value: Option<f64>,
+    /// Set while it lacks history: the time from which it will have enough.
+    pub known_from: Option<Time>,
 }
 
 /// An alert that is firing or pending.

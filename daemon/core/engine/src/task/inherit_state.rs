@@ -7,6 +7,7 @@ use model::Time;
 use super::Task;
 use crate::graph::{Sending, Slot};
 use crate::node::alert::{Alert, AlertNode};
+use crate::node::rolling::Rolling;
 use crate::plan::fingerprint::Continued;
 use crate::plan::{Lookback, Plan};
 use crate::snapshot::{InputState, Resumption, Snapshot, SnapshotOrigin, SnapshotTimes};
@@ -66,6 +67,9 @@ impl Task {
                     matches!(self.plan.nodes[id].definition.lookback(), Lookback::Streak { .. });
                 slot.info.is_empty = old.graph.slots[old_id].info.is_empty
                     || (is_streak && needs[id] > needed[old_id]);
+                let rolling =
+                    self.plan.nodes[id].get::<Rolling>().zip(old.plan.nodes[old_id].get());
+                slot.info.is_empty |= rolling.is_some_and(|(new, old)| new.adds_to(old));
                 if let Some(alert) = old.plan.nodes[old_id].get::<Alert>()
                     && let Some(node) = slot.node.as_alert_mut()
                 {
@@ -85,7 +89,7 @@ impl Task {
                             != parent(&old.plan, old_id);
                     // A condition whose calls have changed has lost the readings of its `rate`.
                     slot.info.is_empty |= new.rate_period > Some(model::Duration(0))
-                        && new.get().map(Alert::function_calls) != Some(alert.function_calls());
+                        && new.get().is_none_or(|new: &Alert| !new.calls_like(alert));
                 }
             }
             Ok(from.groups)
@@ -106,9 +110,13 @@ impl Task {
             self.graph.slots.iter_mut().zip(past.into_iter().flat_map(|task| task.graph.slots))
         {
             if slot.info.is_empty {
-                let replaced = std::mem::replace(&mut slot.node, past.node);
+                let mut replaced = std::mem::replace(&mut slot.node, past.node);
                 if let Some((new, old)) = slot.node.as_alert_mut().zip(replaced.as_alert()) {
                     new.keep_silent_alerts(old);
+                }
+                let rolling = slot.node.as_rolling_mut().zip(replaced.as_rolling_mut());
+                if let Some(((new, old), now)) = rolling.zip(now) {
+                    new.keep_known(old, now);
                 }
                 slot.stages = past.stages;
             }

@@ -11,7 +11,7 @@ use crate::value::Value;
 
 /// Returns the value of a resolved expression. A reference is an error, usually a missing
 /// `lambda:`. `now()` is 1970 here, so that the result depends only on the script.
-pub(super) fn evaluate(lambda: &Lambda) -> Result<Value, Diagnostic> {
+pub(crate) fn evaluate(lambda: &Lambda) -> Result<Value, Diagnostic> {
     if let Some((name, pos)) = lambda.expr.references().next() {
         let hint = "fields can only be used in a lambda: write lambda: …";
         return Err(super::undefined(name, &[], pos).with_hint(hint));

@@ -3,6 +3,8 @@
 use super::function::{Body, Function, Signature, function};
 use super::{LKind as K, LValue};
 
+pub(super) const IS_PRESENT: &str = "isPresent";
+
 const PRESENT: &[Signature] = &[
     (&[K::Bool], K::Bool),
     (&[K::Int], K::Bool),
@@ -23,7 +25,7 @@ const CHOICE: &[Signature] = &[
 
 pub(super) const ALL: &[Function] = &[
     function(
-        "isPresent",
+        IS_PRESENT,
         PRESENT,
         Body::Pure(|args| Ok((!matches!(args, [LValue::Missing])).into())),
     ),

@@ -5,7 +5,7 @@ use std::sync::Mutex;
 use model::Str;
 
 use super::function::{self, Body, Function};
-use super::{Extra, FunctionState, LKind, LValue, operator};
+use super::{Aggregate, Extra, FunctionState, LKind, LValue, operator};
 use crate::ast::{BinaryOp, Call, Expr, ExprKind, UnaryOp};
 use crate::format::excerpt;
 
@@ -19,6 +19,8 @@ pub(super) enum Node {
     Reference(Str),
     /// `"time"`
     Time,
+    /// A rolling aggregate, by the name of the field that holds its result.
+    Aggregate(Str),
     /// `!operand`
     Not(Box<Node>),
     /// `-operand`
@@ -44,7 +46,11 @@ impl Node {
                 matches!(function.body, Body::Stateful(_)) || args.iter().any(Self::is_stateful)
             }
             Self::Nested { .. } => true,
-            Self::Literal(_) | Self::Reference(_) | Self::Time | Self::Extra { .. } => false,
+            Self::Literal(_)
+            | Self::Reference(_)
+            | Self::Aggregate(_)
+            | Self::Time
+            | Self::Extra { .. } => false,
         }
     }
 
@@ -68,6 +74,7 @@ impl Node {
                 operator::result(*op, left.kind()?, right.kind()?)
             }
             Self::Extra { kind, .. } => Some(*kind),
+            Self::Aggregate(_) => Some(LKind::Float),
             // Like any other reference, "time" is checked for each point.
             Self::Time | Self::Reference(_) | Self::Call { .. } => None,
         }
@@ -155,6 +162,13 @@ fn binary(op: BinaryOp, left: Box<Node>, right: Box<Node>) -> Result<Node, Strin
 
 fn call(call: &Call, extra: Extra) -> Result<Node, String> {
     let function = function::resolve(call, extra.functions)?;
+    if let Some(aggregate) = Aggregate::from_call(call) {
+        // Only the contexts outside of tasks have functions of their own.
+        if !extra.functions.is_empty() {
+            return Err(format!("{} only works in the lambdas of a task", call.name));
+        }
+        return Ok(Node::Aggregate(aggregate.name));
+    }
     let mut args = Vec::with_capacity(call.args.len());
     for (number, arg) in (1..).zip(&call.args) {
         args.push(*child(arg, extra, &format!("{number} argument"))?);

@@ -31,6 +31,10 @@ impl<S: Scope> Evaluation<'_, S> {
         match node {
             Node::Literal(value) => Ok(value.clone()),
             Node::Reference(name) => reference(name, self.scope),
+            Node::Aggregate(name) => match self.scope.lookup(name) {
+                Found::Value(Value::Float(value)) => Ok(LValue::Float(*value)),
+                _ => Err(EvalError::Unknown),
+            },
             Node::Time => Ok(self.scope.time().map_or(LValue::Missing, LValue::Time)),
             Node::Binary { op, stateful, left, right } => {
                 if *stateful && op.is_comparison() {
@@ -81,7 +85,11 @@ impl<S: Scope> Evaluation<'_, S> {
         right: &Node,
         checked: bool,
     ) -> Result<bool, EvalError> {
-        let kinds = match self.eval(left)? {
+        let first = match self.eval(left) {
+            Err(EvalError::Unknown) => return self.after_unknown(op, right),
+            first => first?,
+        };
+        let kinds = match first {
             LValue::Bool(first) if first == (op == BinaryOp::Or) => {
                 type_check::skipped(op, [left, right], checked, self.scope)?;
                 return Ok(first);
@@ -93,6 +101,17 @@ impl<S: Scope> Evaluation<'_, S> {
             other => [other.kind(), type_check::kind_of(right, self.scope)?],
         };
         Err(type_check::invalid_operands(op, [left, right], kinds))
+    }
+
+    /// `unknown OR TRUE` is true, and `unknown AND FALSE` is false. All else is unknown.
+    #[cold]
+    pub(super) fn after_unknown(&mut self, op: BinaryOp, right: &Node) -> Result<bool, EvalError> {
+        let decisive = op == BinaryOp::Or;
+        if self.eval(right)? == LValue::Bool(decisive) {
+            Ok(decisive)
+        } else {
+            Err(EvalError::Unknown)
+        }
     }
 
     fn binary(&mut self, op: BinaryOp, left: &Node, right: &Node) -> Result<LValue, EvalError> {
@@ -144,6 +163,7 @@ impl<S: Scope> Evaluation<'_, S> {
             let value = match self.eval(node) {
                 Ok(value) => value,
                 Err(_) if is_choice && choose::unselected(&args) == Some(i) => LValue::Missing,
+                Err(EvalError::Unknown) if function.name == choose::IS_PRESENT => LValue::Missing,
                 Err(error) => return Err(type_check::in_argument(i, error)),
             };
             if let LValue::Str(text) = &value {

@@ -36,7 +36,10 @@ impl<S: Scope> Evaluation<'_, S> {
             Node::Logic { op, checked: true, left, right, .. }
                 if left.kind() == Some(LKind::Bool) =>
             {
-                let first = self.truth(left)?;
+                let first = match self.truth(left) {
+                    Err(EvalError::Unknown) => return self.after_unknown(*op, right),
+                    first => first?,
+                };
                 if first == (*op == BinaryOp::And) {
                     return self.truth(right);
                 }
@@ -58,7 +61,7 @@ fn operand<'a, S: Scope>(node: &'a Node, scope: &'a S) -> Option<Operand<'a>> {
         Node::Literal(LValue::Float(value)) => Some(Operand::Float(*value)),
         Node::Literal(LValue::Int(value)) => Some(Operand::Int(*value)),
         Node::Literal(LValue::Str(value)) => Some(Operand::Str(value)),
-        Node::Reference(name) => match scope.lookup(name) {
+        Node::Reference(name) | Node::Aggregate(name) => match scope.lookup(name) {
             Found::Value(Value::Float(value)) => Some(Operand::Float(*value)),
             Found::Value(Value::Int(value)) => Some(Operand::Int(*value)),
             Found::Value(Value::Str(value)) | Found::Tag(value) => Some(Operand::Str(value)),

@@ -3,7 +3,9 @@
 use jiff::civil::DateTime;
 
 use super::stateful::{FunctionState, Memory};
-use super::{Env, LKind, LValue, choose, convert, math, rate, stateful, text, time};
+use super::{
+    Env, LKind, LValue, Reduction, aggregate, choose, convert, math, rate, stateful, text, time,
+};
 use crate::ast::Call;
 use crate::promql_advice;
 
@@ -29,6 +31,8 @@ pub(super) enum Body {
     Choice,
     /// `rate`: its result is computed before the evaluation.
     Rate,
+    /// A rolling aggregate: the caller of the lambda computes its result.
+    Aggregate(Reduction),
     Float(fn(f64) -> f64),
     Floats(fn(f64, f64) -> f64),
     Bessel(fn(i32, f64) -> f64),
@@ -53,8 +57,16 @@ pub(super) const fn function(
 }
 
 pub(super) fn all() -> impl Iterator<Item = &'static Function> {
-    let families =
-        [convert::ALL, math::ALL, text::ALL, time::ALL, stateful::ALL, rate::ALL, choose::ALL];
+    let families = [
+        convert::ALL,
+        math::ALL,
+        text::ALL,
+        time::ALL,
+        stateful::ALL,
+        rate::ALL,
+        aggregate::ALL,
+        choose::ALL,
+    ];
     families.into_iter().flatten()
 }
 
@@ -76,6 +88,7 @@ pub(super) fn resolve(call: &Call, extra: &[(&str, LKind)]) -> Result<&'static F
         return Err(format!("undefined function: {name:?}{hint}"));
     };
     rate::check_argument(call)?;
+    aggregate::check_arguments(call)?;
     if function.signatures.iter().all(|(kinds, _)| kinds.len() != count) {
         return Err(function.cannot_call_with(&format!("{count} arguments")));
     }

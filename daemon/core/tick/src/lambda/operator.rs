@@ -15,7 +15,7 @@ pub(super) fn result(op: B, left: K, right: K) -> Option<K> {
         | (B::Match | B::NotMatch, K::Str, K::Regex) => Some(K::Bool),
         (B::Equal | B::NotEqual | B::Less | B::LessEqual | B::Greater | B::GreaterEqual, ..) => {
             let is_number = |kind| matches!(kind, K::Int | K::Float);
-            let is_ordered = left == right && matches!(left, K::Str | K::Duration);
+            let is_ordered = left == right && matches!(left, K::Str | K::Duration | K::Time);
             (is_ordered || is_number(left) && is_number(right)).then_some(K::Bool)
         }
         (B::Plus | B::Minus | B::Times | B::Divide | B::Modulo, K::Int, K::Int) => Some(K::Int),
@@ -25,7 +25,11 @@ pub(super) fn result(op: B, left: K, right: K) -> Option<K> {
         (B::Plus, K::Str, K::Str) => Some(K::Str),
         (B::Plus | B::Minus, K::Duration, K::Duration)
         | (B::Times | B::Divide, K::Duration, K::Int | K::Float)
-        | (B::Times, K::Int | K::Float, K::Duration) => Some(K::Duration),
+        | (B::Times, K::Int | K::Float, K::Duration)
+        | (B::Minus, K::Time, K::Time) => Some(K::Duration),
+        (B::Plus | B::Minus, K::Time, K::Duration) | (B::Plus, K::Duration, K::Time) => {
+            Some(K::Time)
+        }
         (B::Divide, K::Duration, K::Duration) => Some(K::Int),
         _ => None,
     }
@@ -73,6 +77,7 @@ pub(super) fn apply(op: B, left: &V, right: &V, work: &Work) -> Result<V, String
         (V::Str(text), B::Match | B::NotMatch, V::Regex(pattern)) => {
             Some(V::Bool(pattern.is_match(text, work)? == (op == B::Match)))
         }
+        (V::Time(_), ..) | (.., V::Time(_)) => time(op, left, right),
         _ => duration(op, left, right),
     };
     value.ok_or_else(|| mismatch(op, left.kind(), right.kind()))
@@ -103,6 +108,18 @@ fn int(op: B, a: i64, b: i64) -> Option<V> {
         B::Modulo => a.wrapping_rem(b),
         _ => return compare(op, Some(a.cmp(&b))),
     }))
+}
+
+fn time(op: B, left: &V, right: &V) -> Option<V> {
+    Some(match (left, op, right) {
+        (V::Time(a), B::Minus, V::Time(b)) => V::Duration(a.since(*b)),
+        (V::Time(a), _, V::Time(b)) => return compare(op, Some(a.cmp(b))),
+        (V::Time(a), B::Minus, V::Duration(b)) => V::Time(a.minus(*b)),
+        (V::Time(a), B::Plus, V::Duration(b)) | (V::Duration(b), B::Plus, V::Time(a)) => {
+            V::Time(a.plus(*b))
+        }
+        _ => return None,
+    })
 }
 
 fn duration(op: B, left: &V, right: &V) -> Option<V> {

@@ -137,9 +137,9 @@ pub(super) fn check_argument(call: &Call) -> Result<(), String> {
     Ok(())
 }
 
-/// The arguments of all calls of `rate`.
+/// The arguments of all calls of `rate`, except those that an aggregate evaluates.
 pub(super) fn counters(expr: &Expr) -> impl Iterator<Item = Counter> {
-    expr.walk().filter_map(|expr| match &expr.kind {
+    super::outside_aggregates(expr).filter_map(|expr| match &expr.kind {
         ExprKind::Call(call) if &*call.name == NAME => counter_of(call),
         _ => None,
     })

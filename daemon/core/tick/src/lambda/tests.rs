@@ -433,8 +433,9 @@ fn function_names() -> Vec<&'static str> {
 
 #[test]
 fn every_function_of_kapacitor_is_known() {
-    // The original lacks this one.
+    // The original lacks these.
     let mut names = BTreeSet::from(["rate"]);
+    names.extend(aggregate::ALL.iter().map(|function| function.name));
     for word in KNOWN.split_whitespace() {
         let (name, count) = word.split_once('*').unwrap_or((word, "1"));
         let found = function::all().find(|known| known.name == name);

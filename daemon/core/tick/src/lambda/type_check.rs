@@ -62,7 +62,7 @@ fn references(node: &Node, scope: &impl Scope) -> Result<(), EvalError> {
             references(right, scope)
         }
         Node::Call { args, .. } => args.iter().try_for_each(|arg| references(arg, scope)),
-        Node::Literal(_) | Node::Time | Node::Extra { .. } => Ok(()),
+        Node::Literal(_) | Node::Aggregate(_) | Node::Time | Node::Extra { .. } => Ok(()),
     }
 }
 
@@ -97,6 +97,7 @@ pub(super) fn kind_of(node: &Node, scope: &impl Scope) -> Result<LKind, EvalErro
                 .result(&kinds)
                 .ok_or_else(|| invalid_call(function, args, &kinds, source, scope))
         }
+        Node::Aggregate(_) => Ok(LKind::Float),
         Node::Literal(_) | Node::Not(_) | Node::Logic { .. } | Node::Extra { .. } => {
             Ok(LKind::Bool)
         }
@@ -117,6 +118,7 @@ pub(super) fn in_argument(index: usize, error: EvalError) -> EvalError {
             EvalError::Missing(missing)
         }
         EvalError::Failed(_) | EvalError::FirstReading => text.into(),
+        EvalError::Unknown => error,
     }
 }
 

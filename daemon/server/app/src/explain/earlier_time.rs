@@ -60,8 +60,9 @@ pub(super) async fn explain(
         lateness: inquiry.settings.lateness,
         now: at,
     };
+    let own_paths: Vec<_> = samples.all.iter().map(|one| inquiry.paths_for(&one.tags)).collect();
     let mut stories = Vec::new();
-    for (sample, (trace, state)) in samples.all.iter().zip(&results) {
+    for ((sample, paths), (trace, state)) in samples.all.iter().zip(&own_paths).zip(&results) {
         let reached = paths.iter().filter(|path| sample.reaches(path));
         stories.extend(reached.map(|path| rule::tell(sample, path, trace, state, sources)));
     }

@@ -11,12 +11,12 @@ use alert::{CurrentAlert, Level};
 use client::explain::{Cause, SeriesExplanation, Step, Verdict};
 use engine::{
     ActiveAlert, AlertPath, Condition, DroppedSeries, GroupState, NodeOutline, NodeTrace, PathNode,
-    StalledInput, Test, TimerReset, tags_agree,
+    RollingValue, StalledInput, Test, TimerReset, tags_agree,
 };
 use model::{Duration, Fields, Str, Tags, Time};
 use rules::inspect::overview::TaskInspection;
 use rules::inspect::series_state::{SeriesState, has_tags};
-use tick::ast::ExprKind;
+use tick::lambda::Aggregate;
 
 pub(super) use self::verdict::too_short;
 use super::look_back;
@@ -237,6 +237,19 @@ impl<'a, 'b> Walk<'a, 'b> {
                 let due = next.map(|next| time(next.plus(self.sources.lateness)));
                 format!("{last}{}", due.map_or_default(|due| format!("; next run by {due}")))
             }
+            GroupState::Rolling(ref values) => {
+                for RollingValue { name, value, known_from } in values {
+                    let result = match (value, known_from) {
+                        (Some(value), _) => value.to_string(),
+                        (None, Some(from)) => {
+                            format!("unknown; has enough history at {}", time(*from))
+                        }
+                        (None, None) => "unknown; too few values in its period".to_owned(),
+                    };
+                    self.step(node.line, &**name, result);
+                }
+                return;
+            }
             GroupState::Ok | GroupState::Active(_) => return,
         };
         let subject = match self.path.options.deadman {
@@ -322,6 +335,9 @@ impl<'a, 'b> Walk<'a, 'b> {
         }
         if !passes {
             return;
+        }
+        if let Some(label) = &options.overridden_by {
+            self.steps.push(Step::new("override", &**label, "matches, and sets the vars below"));
         }
         let trace = self.trace_of(node);
         for (level, condition) in &options.conditions {
@@ -448,14 +464,12 @@ fn property(level: Level) -> &'static str {
 
 /// `false for team=db`
 fn outcome(condition: &Condition, Test { point, result, .. }: &Test) -> String {
-    let names = condition.lambda.expr.walk().filter_map(|expr| match &expr.kind {
-        ExprKind::Reference(name) => Some(name),
-        _ => None,
-    });
+    let names = condition.references();
     let value = |name: &Str| match (point.fields.get(name), point.tags.get(name)) {
         (Some(value), _) => words::field(name, value),
         (_, Some(value)) => format!("{name}={value}"),
         _ if &**name == "time" => format!("time {}", time(point.time)),
+        _ if Aggregate::is_name(name) => format!("an unknown {name}"),
         _ => format!("a missing {name}"),
     };
     let values: Vec<_> = names.collect::<BTreeSet<_>>().into_iter().map(value).collect();

@@ -10,6 +10,7 @@ use super::Alert;
 use crate::graph::Out;
 use crate::lambda::{Expected, Expression, FunctionState};
 use crate::message::PointView;
+use crate::node::StartContext;
 use crate::snapshot::codec::codec;
 use crate::task::Settings;
 
@@ -23,7 +24,7 @@ pub(super) struct Conditions {
     /// One of the conditions calls `rate`.
     has_counters: bool,
     /// The levels that a window can't raise until it's full: see [`crate::Plan::levels_at_zero`].
-    pub(super) levels_at_zero: [bool; 3],
+    levels_at_zero: [bool; 3],
 }
 
 /// The level that the conditions give to a point or a batch.
@@ -61,6 +62,15 @@ impl ConditionState {
 }
 
 impl Conditions {
+    /// Compiles the conditions of a node, or of one of its variants.
+    pub(super) fn start(alert: &Alert, start: &StartContext<'_>) -> Result<Self, String> {
+        let mut conditions = Self::compile(alert, start.settings)?;
+        if start.lateness().0 > 0 {
+            conditions.levels_at_zero = start.plan.levels_at_zero(start.name, alert);
+        }
+        Ok(conditions)
+    }
+
     /// A reset condition is ignored if its level has no condition.
     pub(super) fn compile(alert: &Alert, settings: &Settings) -> Result<Self, String> {
         let mut conditions = Self::default();

@@ -7,6 +7,7 @@ use model::{Duration, Str, Time};
 use serde::{Deserialize, Serialize};
 use tick::Lambda;
 use tick::ast::{BinaryOp, Expr, ExprKind, UnaryOp};
+use tick::lambda::input_name;
 
 use super::Alert;
 use crate::message::PointView;
@@ -146,8 +147,7 @@ fn number_in(point: PointView<'_>, field: &str) -> Option<f64> {
 /// The numbers in comparisons such as `"field" > 90`, also within `AND` and `OR`.
 pub(crate) fn thresholds(condition: &Expr, field: &str) -> Vec<f64> {
     use BinaryOp::{And, Greater, GreaterEqual, Less, LessEqual, Or};
-    let is_field =
-        |operand: &Expr| matches!(&operand.kind, ExprKind::Reference(name) if **name == *field);
+    let is_field = |operand: &Expr| input_name(operand).is_some_and(|name| *name == *field);
     let mut open = vec![condition];
     let mut found = Vec::new();
     while let Some(expr) = open.pop() {

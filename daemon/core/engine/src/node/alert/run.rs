@@ -24,6 +24,7 @@ mod last_values;
 pub(super) mod life_cycle;
 mod mistakes;
 mod old_events;
+mod overrides;
 mod publish;
 pub(super) mod refresh;
 mod rejected;
@@ -139,6 +140,7 @@ impl AlertNode {
     /// Judges a point and advances its alert. Unlike [`RunningNode::point`], this doesn't restart
     /// the timer of `.expire()`.
     pub(in crate::node) fn evaluate(&mut self, grouped: &GroupedPoint, out: &mut Out<'_>) {
+        self.evaluator.overrides.iter_mut().for_each(|all| all.note_group(&grouped.group));
         self.restore_owner(grouped.view(), out);
         self.drop_overdue_groups(&grouped.group, grouped.point.time, out);
         self.among_groups(&grouped.group, |node| node.judge_point(grouped, out));
@@ -240,6 +242,7 @@ impl RunningNode for AlertNode {
     fn batch(&mut self, batch: &Batch, out: &mut Out<'_>) {
         let Some(first) = views(batch).next() else { return };
         self.note_data(&batch.group, batch.tmax, out);
+        self.evaluator.overrides.iter_mut().for_each(|all| all.note_group(&batch.group));
         self.restore_owner(PointView { tags: batch.group.tags(), ..first }, out);
         self.drop_overdue_groups(&batch.group, batch.tmax, out);
         self.among_groups(&batch.group, |node| node.judge_batch(batch, first, out));
@@ -257,6 +260,7 @@ impl RunningNode for AlertNode {
     fn delete_group(&mut self, group: &Group, out: &mut Out<'_>) {
         out.set_timer(group, None);
         self.expiry.iter_mut().for_each(|expiry| expiry.remove(group));
+        self.evaluator.overrides.iter_mut().for_each(|all| all.remove(group));
         self.evaluator.shared_tags.iter_mut().for_each(|shared| shared.remove(group));
         if let Some(mistakes) = &mut self.mistakes {
             mistakes.take_failure(group);
@@ -324,6 +328,7 @@ impl RunningNode for AlertNode {
         self.evaluator.shared_tags.measure(measurement);
         self.grouper.iter().for_each(|grouper| grouper.measure(measurement));
         self.evaluator.positions.measure(measurement);
+        self.evaluator.overrides.iter().for_each(|all| all.measure(measurement));
     }
 
     fn resume(&mut self, resumption: &Resumption<'_>) {
@@ -353,6 +358,7 @@ impl RunningNode for AlertNode {
 
     fn drop_caches(&mut self) {
         self.states.drop_settled_ids();
+        self.evaluator.overrides.iter_mut().for_each(|all| all.drop_cache());
         self.grouper.iter_mut().for_each(|grouper| grouper.forget_unused());
     }
 

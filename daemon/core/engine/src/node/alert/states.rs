@@ -164,7 +164,7 @@ impl States {
         if reads_topics {
             node.read_topics(&mut tracked.slot, point, out);
         }
-        if let Some(delay) = &node.delay
+        if let Some(delay) = node.delay_for(point.group)
             && delay.is_interrupted(&mut tracked.presence, out.plausible(point.time))
             && let Some(state) = &mut tracked.slot
         {

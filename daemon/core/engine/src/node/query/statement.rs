@@ -153,6 +153,12 @@ impl Statement {
         (batches, filled)
     }
 
+    /// The time for which the query of a recorded batch was scheduled. With `GROUP BY time()`, the
+    /// batch only tells that its last interval had begun by then.
+    pub(super) fn scheduled_time(&self, batch: &Batch) -> Time {
+        batch.tmax.plus(self.definition.offset)
+    }
+
     fn batch(&self, series: Series, tick: Time) -> Batch {
         let (_, stop) = self.range(tick);
         let tmax = match series.points.last() {

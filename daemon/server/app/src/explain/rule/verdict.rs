@@ -55,6 +55,7 @@ impl Walk<'_, '_> {
             .or_else(|| facts.error.as_ref().map(|why| not_firing(Cause::Error, why)))
             .or_else(|| self.deadman())
             .or_else(|| self.window())
+            .or_else(|| self.young_aggregate())
             .or_else(|| self.unjudged())
             .or_else(|| self.catching_up())
             .unwrap_or_else(|| self.judged())
@@ -174,6 +175,16 @@ impl Walk<'_, '_> {
         Some(not_firing(Cause::WindowNotFull, &format!("the window on line {} {why}", node.line)))
     }
 
+    /// An aggregate that lacks history is the cause, unless the condition is false anyway.
+    fn young_aggregate(&self) -> Option<Verdict> {
+        let (_, GroupState::Rolling(values)) = self.facts.holder? else { return None };
+        let young = values.iter().filter_map(|value| Some((value.known_from?, &value.name)));
+        let (from, name) = young.min()?;
+        let why = format!("{name} won't have enough history until {}", time(from));
+        (!matches!(self.facts.condition, Some((Some(false), _))))
+            .then(|| not_firing(Cause::WindowNotFull, &why))
+    }
+
     fn unjudged(&self) -> Option<Verdict> {
         if self.facts.is_judged {
             return None;
@@ -219,7 +230,7 @@ impl Walk<'_, '_> {
             }
             Some((None, clause)) => not_firing(
                 Cause::NotJudged,
-                &format!("{clause}{last}, because rate() needs earlier points"),
+                &format!("{clause}{last}, because a value is unknown or needs earlier points"),
             ),
             Some((Some(true), clause)) => self.difference(&format!("{clause}{last}")),
         }

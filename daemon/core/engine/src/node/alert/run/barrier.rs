@@ -42,11 +42,13 @@ impl Evaluator {
     pub(super) fn next_due(&self, slot: &StateSlot) -> Option<(GroupedPoint, Judgement)> {
         let state = slot.as_ref()?;
         let (last, time, level) = if let Some(kept) = &state.kept {
-            (kept.point.as_ref()?, self.keeping.as_ref()?.due(kept)?, kept.judged())
+            let last = kept.point.as_ref()?;
+            (last, self.keeping_for(&last.group)?.due(kept)?, kept.judged())
         } else {
             let pending = state.pending.as_ref()?;
             let (since, _) = pending.next()?;
-            (pending.point.as_ref()?, since.plus(self.delay.as_ref()?.duration), pending.level())
+            let last = pending.point.as_ref()?;
+            (last, since.plus(self.delay_for(&last.group)?.duration), pending.level())
         };
         let point = last.with(BatchPoint { time, ..last.view().to_batch_point() });
         Some((point, Judgement { level, ..Judgement::default() }))

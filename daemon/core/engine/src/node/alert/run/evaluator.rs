@@ -7,6 +7,7 @@ use model::{Batch, Duration, Str, Tags, Time};
 
 use super::former_ids::FormerIds;
 use super::old_events::OldEvents;
+use super::overrides::Overrides;
 use super::refresh::LastText;
 use super::withheld::Withheld;
 use crate::Inhibitors;
@@ -35,9 +36,11 @@ const MAX_KEPT_LEVELS: i64 = 100_000;
 pub(in crate::node::alert) struct Evaluator {
     pub(super) alert: Arc<Alert>,
     pub(super) conditions: Conditions,
+    /// `None` if all groups have the task's own vars.
+    pub(super) overrides: Option<Box<Overrides>>,
     /// An empty state, for the conditions of groups that have none.
     blank: Box<ConditionState>,
-    pub(in crate::node::alert) delay: Option<Delay>,
+    pub(super) delay: Option<Delay>,
     pub(super) resets: TimerResets,
     pub(super) keeping: Option<Keeping>,
     /// `None` if only points and barriers let the time of `delay` and `keeping` pass.
@@ -82,10 +85,7 @@ impl Evaluator {
     pub(super) fn new(alert: Arc<Alert>, start: &StartContext<'_>) -> Result<Self, String> {
         let settings = start.settings;
         let source = Source::for_node(settings.replay.as_deref(), &settings.task_id, start.name);
-        let mut conditions = Conditions::compile(&alert, settings)?;
-        if start.lateness().0 > 0 {
-            conditions.levels_at_zero = start.plan.levels_at_zero(start.name);
-        }
+        let conditions = Conditions::start(&alert, start)?;
         let templates = Templates::parse(&alert, &settings.zone)?;
         let error = "alert flap thresholds are percentages and should be between 0 and 1";
         ensure(!alert.flapping || alert.flap_low.max(alert.flap_high) <= 1.0, error)?;
@@ -102,6 +102,7 @@ impl Evaluator {
 
         Ok(Self {
             conditions,
+            overrides: Overrides::compile(&alert, start)?,
             blank: Box::default(),
             delay: alert.delay.map(|duration| Delay { duration, is_used }),
             resets: TimerResets::default(),
@@ -179,10 +180,12 @@ impl Evaluator {
         owner: PointView<'_>,
         out: &mut Out<'_>,
     ) -> Option<Judgement> {
+        let overridden = self.overrides.as_ref().and_then(|all| all.conditions(point.group));
+        let conditions = overridden.unwrap_or(&self.conditions);
         if let Some(state) = slot {
-            return self.conditions.judge(point, state.tracker.level(), &mut state.conditions, out);
+            return conditions.judge(point, state.tracker.level(), &mut state.conditions, out);
         }
-        let judgement = self.conditions.judge(point, Level::Ok, &mut self.blank, out);
+        let judgement = conditions.judge(point, Level::Ok, &mut self.blank, out);
         if judgement.is_some_and(|judgement| judgement.level != Level::Ok) || !self.blank.is_empty()
         {
             let state = slot.insert(self.new_state(owner, out.now()));

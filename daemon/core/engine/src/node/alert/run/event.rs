@@ -57,10 +57,11 @@ impl Evaluator {
         let id = self.render_id(&data, &mut state.texts, &mut errors);
         let event = EventData { id: &id, level, duration };
         data.event = Some(event);
-        let (message, insertions) = self.templates.message(&data, event, &mut errors);
+        let templates = self.templates_for(subject.point.group);
+        let (message, insertions) = templates.message(&data, event, &mut errors);
         data.message = Some(&message);
-        let details = self.templates.details(&data, &mut errors);
-        let annotations = self.templates.annotations(&data, &mut errors);
+        let details = templates.details(&data, &mut errors);
+        let annotations = templates.annotations(&data, &mut errors);
 
         let data = Data {
             name: name.clone(),
@@ -78,7 +79,10 @@ impl Evaluator {
             gained_tags: state.gained.clone(),
             condition_values: match self.alert.message {
                 Some(_) => ConditionValues::default(),
-                None => ConditionValues::from_fields(fields, self.conditions.references()),
+                None => {
+                    let conditions = self.conditions_for(subject.point.group);
+                    ConditionValues::from_fields(fields, conditions.references())
+                }
             },
         };
 

@@ -53,7 +53,7 @@ impl AlertNode {
     /// The recent values of the alert with this ID, if it is firing.
     pub(crate) fn judged_values(&self, alert: &str) -> Option<JudgedValues> {
         let state = self.states.candidates(alert).find(|state| state.values.is_of(alert))?;
-        Some(state.values.explain(&self.evaluator.alert))
+        Some(state.values.explain(self.evaluator.alert_for_tags(&state.last.tags)))
     }
 
     /// See [`crate::Task::advice`].
@@ -119,7 +119,7 @@ impl Evaluator {
             return None;
         }
         let (since, level) = pending.next()?;
-        let hold = Hold::Pending(since.plus(self.alert.delay?));
+        let hold = Hold::Pending(since.plus(self.alert_for_tags(&state.last.tags).delay?));
         Some(HeldAlert { alert: self.as_if_firing(state, &pending.id, level, since), hold })
     }
 
@@ -127,7 +127,8 @@ impl Evaluator {
     fn waits_for_point<'a>(&self, state: &'a AlertState, now: Time) -> Option<&'a Str> {
         let pending = state.pending.as_deref().filter(|pending| pending.point.is_none())?;
         let (since, _) = pending.next()?;
-        let remaining = since.plus(self.alert.delay?).since(state.last.time);
+        let delay = self.alert_for_tags(&state.last.tags).delay?;
+        let remaining = since.plus(delay).since(state.last.time);
         state.last.is_older_than(remaining, now).then_some(&pending.id)
     }
 
@@ -151,7 +152,7 @@ impl Evaluator {
             alert: self.as_if_firing(state, &id, tracker.level(), since),
             name: last.name.clone(),
             pending: pending.as_ref().and_then(|pending| pending.next()),
-            kept_until: kept.as_ref().and_then(|kept| self.keeping.as_ref()?.due(kept)),
+            kept_until: kept.as_ref().and_then(|kept| self.keeping_for(group)?.due(kept)),
             is_published: tracker.published() == tracker.level(),
             is_inhibited: self.is_inhibited(state),
             is_of_whole_group: self.templates.group_determines_id(point, &last.name),

@@ -131,7 +131,7 @@ impl Evaluator {
         } else {
             let end = subject.batch.map_or(time, |batch| out.plausible(batch.tmax));
             // OK ⇄ pending → firing: `.for()` delays a higher level.
-            if let Some(delay) = &self.delay {
+            if let Some(delay) = self.delay_for(point.group) {
                 let id = || self.id(point);
                 let pending = state.pending.as_deref().filter(|_| current == Level::Ok);
                 let awaited = pending.and_then(Pending::next);
@@ -143,7 +143,7 @@ impl Evaluator {
                 }
             }
             // Firing ⇄ recovering → OK: `.keepFor()` delays a lower level.
-            if let Some(keeping) = &self.keeping {
+            if let Some(keeping) = self.keeping_for(point.group) {
                 level = keeping.apply(&mut state.kept, current, level, end, out);
             }
         }
@@ -200,7 +200,8 @@ impl Evaluator {
 
         // A late point can raise a level, but cannot lower one that a newer point has set. Nor can
         // it show for how long a condition has held, which `.for()` needs.
-        let has_delay = self.delay.as_ref().is_some_and(|delay| delay.duration.0 > 0);
+        let has_delay =
+            self.delay_for(subject.point.group).is_some_and(|delay| delay.duration.0 > 0);
         if has_delay && judged > current && out.timing() == Timing::LateInSeries {
             out.report_out_of_order(subject.point);
             return false;
@@ -235,11 +236,11 @@ impl Evaluator {
     }
 
     fn record_values(&self, log: &mut ValueLog, level: Level, point: PointView<'_>, out: &Out<'_>) {
-        let names = self.conditions.references();
+        let names = self.conditions_for(point.group).references();
         if let Some(ended) = log.record(level, point, names, || self.id(point))
             && let Some(id) = ended.id()
         {
-            out.note_recovered(&self.task, id, &|| ended.explain(&self.alert));
+            out.note_recovered(&self.task, id, &|| ended.explain(self.alert_for(point.group)));
         }
     }
 }

@@ -1,0 +1,183 @@
+//! Lets the aggregates of a group run down when its next point doesn't come.
+//!
+//! The rules are those of a [window](crate::node::window): the results only feed alerts, and go on
+//! until all aggregates are empty and the alerts have had the time to react. A sampled series that
+//! stops has a host that is down, so its aggregates stay as they are, unless it goes on reporting
+//! and a filter rejects its points.
+
+use model::{BatchPoint, Duration, Group, Time};
+
+use super::buckets;
+use super::group_state::GroupState;
+use super::run::Calculator;
+use crate::graph::Out;
+use crate::last_seen::SeriesKey;
+use crate::message::GroupedPoint;
+use crate::snapshot::codec::codec;
+use crate::source::Description;
+use crate::timers::{Basis, Timer};
+
+/// The least and the most time between two results without points.
+const MIN_STEP: Duration = Duration::from_secs(1);
+const MAX_STEP: Duration = Duration::from_secs(60);
+
+/// A group that may get results without points.
+#[derive(Clone)]
+pub(super) struct Watch {
+    /// Its last point.
+    point: GroupedPoint,
+    /// The time of its next result.
+    next: Time,
+    /// The time of the first result for which all aggregates were empty.
+    emptied: Option<Time>,
+}
+
+codec!(Watch { point, next, emptied });
+
+impl Calculator {
+    /// Returns `None` if the node's input isn't that of the task.
+    #[inline]
+    pub(super) fn describe<'a>(
+        &self,
+        point: &GroupedPoint,
+        out: &'a Out<'_>,
+    ) -> Option<Description<'a>> {
+        self.silence?;
+        let series = SeriesKey::from_point(&point.point);
+        out.sources()?.describe(series, &point.point.name, &point.group)
+    }
+
+    /// Call this when the newest point of a group has been passed on.
+    #[inline]
+    pub(super) fn watch(&self, state: &mut GroupState, point: &GroupedPoint, out: &mut Out<'_>) {
+        let Some(silence) = self.silence.filter(|silence| silence.readers.is_some()) else {
+            return;
+        };
+        let previous = state.watch.as_ref().map(|watch| watch.next);
+        let source = self.describe(point, out).filter(|source| {
+            !source.is_sampled || silence.counts_matches || !source.whole.is_established()
+        });
+        let Some(source) = source else {
+            if state.watch.take().is_some() {
+                out.set_timer(&point.group, None);
+            }
+            return;
+        };
+
+        // Just before a sample is due, a total lacks it, but has already lost the oldest one.
+        let periods = self.sets[state.set].iter().map(|formula| formula.aggregate.period.0 / 2);
+        let margin = periods.fold(state.step.0.saturating_mul(2), i64::min);
+        let start = state.newest.plus(Duration(if source.is_sampled { margin } else { 0 }));
+        let watch =
+            Watch { point: point.clone(), next: self.time_after(state, start), emptied: None };
+        if previous != Some(watch.next) {
+            out.set_timer(&point.group, self.timer(&watch, out));
+        }
+        match &mut state.watch {
+            Some(old) => **old = watch,
+            None => state.watch = Some(Box::new(watch)),
+        }
+    }
+
+    /// The time of the result that follows one of this time.
+    fn time_after(&self, state: &GroupState, time: Time) -> Time {
+        let periods = self.sets[state.set].iter().map(|formula| formula.aggregate.period);
+        let running = periods.filter(|period| time.since(state.newest) < *period).min();
+        let step = buckets::length(running.unwrap_or(self.wait())).clamp(MIN_STEP, MAX_STEP);
+        time.truncate(step).plus(step)
+    }
+
+    /// How long the alerts may take to react.
+    fn wait(&self) -> Duration {
+        self.silence.and_then(|silence| silence.readers).map_or_default(|readers| readers.wait)
+    }
+
+    /// Call this before a point is added. Emits the results that it has come before the timers of.
+    /// So the alerts are the same however soon the points arrive.
+    #[inline]
+    pub(super) fn run_down_before(
+        &mut self,
+        state: &mut GroupState,
+        time: Time,
+        out: &mut Out<'_>,
+    ) {
+        while state.watch.as_ref().is_some_and(|watch| watch.next < time && self.was_up(watch, out))
+        {
+            self.emit_silent(state, out);
+        }
+    }
+
+    /// False if the next result may lack points because their host was down.
+    fn was_up(&self, watch: &Watch, out: &Out<'_>) -> bool {
+        let known = self.silence.zip(self.describe(&watch.point, out));
+        known.filter(|_| out.acts_on_silence()).is_some_and(|(silence, source)| {
+            let trusts_group = silence.trusts_group || !source.own.is_regular();
+            let resumed = if trusts_group { source.whole.resumed } else { source.own.resumed };
+            // A series that has stopped stays behind the other series of its group.
+            let reported = if trusts_group { source.whole.reported } else { source.own.reported };
+            !source.is_sampled
+                || (silence.counts_matches && resumed < watch.next && watch.next <= reported)
+        })
+    }
+
+    /// The timer for the next result of a group. `None` if the group waits for a point.
+    pub(super) fn timer(&self, watch: &Watch, out: &Out<'_>) -> Option<Timer> {
+        let silence = self.silence?;
+        let source = self.describe(&watch.point, out)?;
+        let end = watch.next.plus(silence.precision);
+        let due = out.frontier_at(source.arrival(end));
+        if !source.is_sampled {
+            return Some(Timer { due, basis: Basis::Silence });
+        }
+
+        let basis = Basis::OtherPoints;
+        if !silence.counts_matches {
+            // The first lines of a log can be even by chance.
+            return (!source.whole.is_established() && out.now() < due)
+                .then_some(Timer { due, basis });
+        }
+        let trusts_group = silence.trusts_group || !source.own.is_regular();
+        let is_newer = trusts_group && source.whole.reported > source.own.reported;
+        let latest = if is_newer { source.whole } else { source.own };
+        if latest.reported >= end {
+            return Some(Timer { due, basis });
+        }
+        // The host may come back, but the longer it is away, the less often the node looks.
+        let again = out.frontier_at(out.now()).max(out.now().plus(out.now().since(latest.arrived)));
+        Some(Timer { due: due.max(again), basis })
+    }
+
+    /// Emits the next result of a group, if that was due with the timer that has fired.
+    pub(super) fn run_down(
+        &mut self,
+        state: &mut GroupState,
+        group: &Group,
+        due: Time,
+        out: &mut Out<'_>,
+    ) {
+        let timer =
+            |node: &Self, state: &GroupState, out: &Out<'_>| node.timer(state.watch.as_ref()?, out);
+        if timer(self, state, out).is_some_and(|timer| timer.due <= due) {
+            self.emit_silent(state, out);
+        }
+        out.set_timer(group, timer(self, state, out));
+    }
+
+    fn emit_silent(&mut self, state: &mut GroupState, out: &mut Out<'_>) {
+        let Some(mut watch) = state.watch.take() else { return };
+        let time = watch.next;
+        let point = BatchPoint { time, ..self.with_results(state, watch.point.view(), time) };
+        state.run_down_to = time;
+        out.silence(|out| out.point(&watch.point.with(point)));
+
+        let mut all = state.trackers.iter().zip(&self.sets[state.set]);
+        if all.all(|(tracker, formula)| tracker.buckets.is_empty_at(time, formula.aggregate.period))
+        {
+            watch.emptied.get_or_insert(time);
+        }
+        watch.next = self.time_after(state, time);
+        let is_over = watch.emptied.is_some_and(|emptied| time.since(emptied) >= self.wait());
+        // The largest time has none after it.
+        state.watch = (!is_over && watch.next > time).then_some(watch);
+    }
+}
