@@ -2,7 +2,7 @@
 //! configuration, a key or a secret.
 //!
 //! A file is UTF-8, unless its byte order mark says that it's UTF-16. The mark is never part of the
-//! text, and no other encoding is guessed.
+//! text, and no other encoding is guessed. In the text, every line ends with a line feed.
 
 use std::fs::File;
 use std::io::{self, Read};
@@ -68,14 +68,14 @@ fn decode(source: impl Read, limit: u64) -> Result<Decoded, Error> {
         return Err(Error::TooLarge { limit });
     }
     let (text, _, has_invalid_bytes) = encoding_rs::UTF_8.decode(&bytes);
-    Ok(Decoded { text: text.into_owned(), has_invalid_bytes })
+    Ok(Decoded { text: text.replace("\r\n", "\n").replace('\r', "\n"), has_invalid_bytes })
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    const TEXT: &str = "limit:\r\n  250 °C 🔥\n";
+    const TEXT: &str = "limit:\n  250 °C 🔥\n";
 
     fn utf16(text: &str, to_bytes: fn(u16) -> [u8; 2]) -> Vec<u8> {
         text.encode_utf16().flat_map(to_bytes).collect()
@@ -91,6 +91,14 @@ mod tests {
             utf16(&marked, u16::to_be_bytes),
         ] {
             assert_eq!(read_from(&bytes[..], 100).expect("valid"), TEXT);
+        }
+    }
+
+    #[test]
+    fn all_line_endings_give_the_same_text() {
+        for ending in ["\r\n", "\r"] {
+            let saved = TEXT.replace('\n', ending);
+            assert_eq!(read_from(saved.as_bytes(), 100).expect("valid"), TEXT);
         }
     }
 
