@@ -64,7 +64,9 @@ fn format_file(path: &Path, only_checks: bool, notes: &mut Vec<String>) -> Resul
         return Ok(false);
     };
     if !only_checks {
-        file::replace(path, &formatted)?;
+        let is_from_windows = std::fs::read(path).is_ok_and(|bytes| bytes.contains(&b'\r'));
+        let newline = if is_from_windows { "\r\n" } else { "\n" };
+        file::replace(path, &formatted.replace('\n', newline))?;
     }
     Ok(true)
 }

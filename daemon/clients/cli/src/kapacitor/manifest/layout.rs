@@ -142,12 +142,11 @@ impl Layout {
         let last = start + text.get(scalar.range.clone())?.trim_end().len();
         let end = text.len() - text[last..].trim_start_matches([' ', '\t']).len();
         let indent = text[..start].rsplit('\n').next().filter(|head| head.trim().is_empty())?;
-        let newline = if text[end..].starts_with('\r') { "\r\n" } else { "\n" };
 
         let mut block = String::new();
         for (index, line) in content.trim().lines().enumerate() {
             if index > 0 {
-                block.extend([newline, if line.is_empty() { "" } else { indent }]);
+                block.extend(["\n", if line.is_empty() { "" } else { indent }]);
             }
             block.push_str(line);
         }
