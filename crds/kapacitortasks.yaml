@@ -66,6 +66,27 @@ spec:
                 default: true
                 description: Set to false to stop the task without deleting it.
                 type: boolean
+              overrides:
+                description: Other values of the vars for some groups, such as a threshold for one host. The first match wins.
+                items:
+                  properties:
+                    match:
+                      description: Matchers on the rule's `groupBy` tags, such as `[host=db*, path=/data]`.
+                      items:
+                        type: string
+                      maxItems: 32
+                      minItems: 1
+                      type: array
+                    vars:
+                      description: 'Values for the matching groups, such as `crit: 98`. They can set the vars that alerts use in conditions, `for`, `keepFor` and messages.'
+                      type: object
+                      x-kubernetes-map-type: atomic
+                      x-kubernetes-preserve-unknown-fields: true
+                  required:
+                  - match
+                  type: object
+                type: array
+                x-kubernetes-list-type: atomic
               script:
                 description: The TICKscript.
                 maxLength: 65536

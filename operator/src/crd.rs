@@ -42,7 +42,7 @@ use serde::{Deserialize, Deserializer, Serialize};
 
 pub use alert::{Alert, Cluster, Http};
 pub(crate) use bounded_json::value as bounded_value;
-pub use bounded_json::{MAX_VALUES, TOO_LARGE};
+pub use bounded_json::{MAX_OVERRIDE_VALUES, MAX_VALUES, TOO_LARGE};
 pub use cleanup::{Cleanup, CleanupPolicy};
 pub use definitions::{
     DbrpSpec, DefinitionStatus, KapacitorHandler, KapacitorHandlerSpec, KapacitorTask,

@@ -34,6 +34,7 @@ mod managed;
 mod membership_permission;
 mod mistakes;
 mod outgoing_requests;
+mod overrides;
 mod pages;
 mod pending;
 mod placeholders;

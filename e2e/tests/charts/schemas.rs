@@ -82,6 +82,8 @@ fn tasks_may_use_every_form_but_mistakes_are_refused() {
         (r#"dbrps: [a.b, '"a"."b"', {db: a, rp: b}, {db: a}]"#, None),
         ("vars: {a: 1, b: 5m, c: [host, '*'], d: {type: float, value: 1}, e: {type: star}}", None),
         ("vars: null, status: null, modified: yesterday", None),
+        ("overrides: [{match: [host=db*], vars: {crit: 98}}]", None),
+        ("overrides: [{vars: {crit: 98}}]", Some("'match' is a required property")),
         ("dbrp: [a.b]", Some("'dbrp'")),
         ("dbrps: a.b", Some("$.dbrps:")),
         ("dbrps: [telegraf]", Some("$.dbrps[0]:")),
@@ -89,6 +91,17 @@ fn tasks_may_use_every_form_but_mistakes_are_refused() {
         ("vars: {a: {type: text, value: b}}", Some("$.vars.a.type:")),
     ];
     check("task.json", "{template-id: t, …}", &cases);
+}
+
+#[test]
+fn silences_need_a_schedule_or_an_end() {
+    let cases = [
+        ("during: Sun 02:00-04:00 UTC", None),
+        ("during: [Sat UTC], end: '2030-01-31T22:00:00Z'", None),
+        ("comment: backups", Some("$:")),
+        ("during: Sun UTC, for: 2h", Some("'for'")),
+    ];
+    check("silence.json", "{match: [host=a], …}", &cases);
 }
 
 #[test]

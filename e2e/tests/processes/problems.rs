@@ -45,6 +45,9 @@ pub(crate) const POLLING: [&str; 1] = ["polling"];
 pub(crate) const MEMORY: [&str; 1] = ["memory"];
 const ABSENCE: [&str; 3] = ["member-away", "task-missing", "shared-node"];
 const SOURCES: [&str; 1] = ["two-sources"];
+const SIDELOADS: [&str; 1] = ["sideload"];
+/// Only a member of an earlier release causes it.
+const OLD_MEMBERS: [&str; 1] = ["older-member"];
 const MISSED_WRITES: [&str; 1] = ["behind"];
 const SLOW_TASK: [&str; 1] = ["cpu"];
 const JOINING: [&str; 1] = ["member-not-ready"];
@@ -128,6 +131,8 @@ fn these_tests_cause_every_kind() {
         &MEMORY,
         &ABSENCE,
         &SOURCES,
+        &SIDELOADS,
+        &OLD_MEMBERS,
         &SLOW_TASK,
         &JOINING,
         &CLONES,
@@ -329,6 +334,24 @@ fn a_task_with_a_file_and_a_shared_definition_is_reported_until_the_file_is_remo
     fs::remove_file(file).expect("removed");
     until("the shared task runs, and the problem is gone", || {
         members[1].get("/kapacitor/v1/tasks/oven/shared")?;
+        let all = problems(&members[0])?;
+        if all.is_empty() { Ok(()) } else { Err(json!(all).to_string()) }
+    });
+}
+
+#[test]
+fn a_sideload_file_that_differs_is_reported_until_it_is_copied() {
+    let mut members = prepare(2);
+    put(&members[0], "limits/db1.yml", "limit: 97");
+    put(&members[1], "limits/db1.yml", "limit: 90");
+    join(&mut members);
+    let sideload = "sideload().source('file://limits').order('{{.host}}.yml').field('limit', 1.0)";
+    members[0].define("mem", &format!("{CPU}|{sideload}|httpOut('out')"));
+    reported(&members, &SIDELOADS, || ());
+    let doctor = members[0].ctl(&["doctor"]);
+    assert!(doctor.out.contains("db1.yml (one version on "), "{doctor:?}");
+    put(&members[1], "limits/db1.yml", "# The layout doesn't count.\n{limit: 97}");
+    until("the problem is gone", || {
         let all = problems(&members[0])?;
         if all.is_empty() { Ok(()) } else { Err(json!(all).to_string()) }
     });

@@ -10,16 +10,27 @@ use serde_json::{Map, Number, Value};
 /// hundred.
 pub const MAX_VALUES: usize = 5000;
 
+/// Maximum number of values in the overrides of a task. A usual override has five or six.
+pub const MAX_OVERRIDE_VALUES: usize = 10_000;
+
 /// Maximum nesting. The parser fails at 128 levels, and Kubernetes accepts more.
 const MAX_DEPTH: usize = 32;
 
-/// Replaces JSON that is too large or too deep. The schema allows only objects, so this value is
-/// unambiguous.
+/// Replaces JSON that is too large or too deep. The schema allows only objects and lists, so this
+/// value is unambiguous.
 pub const TOO_LARGE: Value = Value::Bool(false);
 
 /// Reads any JSON, or [`TOO_LARGE`]. An error would hide the rest of the spec.
 pub(crate) fn value<'de, D: Deserializer<'de>>(from: D) -> Result<Value, D::Error> {
-    let mut left = MAX_VALUES;
+    within(MAX_VALUES, from)
+}
+
+/// Like [`value`], with the limit for overrides.
+pub(crate) fn overrides<'de, D: Deserializer<'de>>(from: D) -> Result<Value, D::Error> {
+    within(MAX_OVERRIDE_VALUES, from)
+}
+
+fn within<'de, D: Deserializer<'de>>(mut left: usize, from: D) -> Result<Value, D::Error> {
     let read = Bounded { left: &mut left, depth: 0 }.deserialize(from)?;
     Ok(if left == 0 { TOO_LARGE } else { read })
 }

@@ -49,6 +49,16 @@ pub struct KapacitorTaskSpec {
     #[schemars(schema_with = "any_object")]
     pub vars: Value,
 
+    /// Other values of the vars for some groups, such as a threshold for one host. The first match
+    /// wins.
+    #[serde(
+        default,
+        deserialize_with = "bounded_json::overrides",
+        skip_serializing_if = "Value::is_null"
+    )]
+    #[schemars(schema_with = "overrides_schema")]
+    pub overrides: Value,
+
     /// Databases and retention policies that the task reads. Omit this if the script has `dbrp`
     /// statements.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -195,6 +205,31 @@ fn autogen() -> String {
 /// a limit.
 fn any_object(_: &mut SchemaGenerator) -> Schema {
     json_schema!({"type": "object", "x-kubernetes-preserve-unknown-fields": true, "x-kubernetes-map-type": "atomic"})
+}
+
+fn overrides_schema(generator: &mut SchemaGenerator) -> Schema {
+    let mut vars = any_object(generator);
+    let description = "Values for the matching groups, such as `crit: 98`. They can set the vars \
+                       that alerts use in conditions, `for`, `keepFor` and messages.";
+    vars.insert("description".to_owned(), description.into());
+    json_schema!({
+        "type": "array",
+        "x-kubernetes-list-type": "atomic",
+        "items": {
+            "type": "object",
+            "required": ["match"],
+            "properties": {
+                "match": {
+                    "description": "Matchers on the rule's `groupBy` tags, such as `[host=db*, path=/data]`.",
+                    "type": "array",
+                    "items": {"type": "string"},
+                    "minItems": 1,
+                    "maxItems": 32,
+                },
+                "vars": vars,
+            },
+        },
+    })
 }
 
 /// A structural schema cannot have two types, so this one has none, and the operator checks the

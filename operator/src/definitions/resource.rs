@@ -7,20 +7,21 @@ use std::sync::{Arc, OnceLock};
 use alert::HandlerSpec;
 use client::definition::InvalidDefinition;
 use client::handler_resource::{self, SecretKey};
+use client::overrides::{self, Override};
 use engine::Plan;
 use k8s_openapi::jiff::Timestamp;
 use kube::api::ApiResource;
 use kube::{Resource as _, ResourceExt as _};
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
-use serde_json::json;
+use serde_json::{Map, Value, json};
 use tick::{Diagnostic, TaskType};
 
 use super::Labels;
 use crate::context::Object;
 use crate::crd::{
-    DefinitionStatus, KapacitorHandlerSpec, KapacitorTaskSpec, KapacitorTemplateSpec, MAX_VALUES,
-    SecretKeyRef, TOO_LARGE,
+    DefinitionStatus, KapacitorHandlerSpec, KapacitorTaskSpec, KapacitorTemplateSpec,
+    MAX_OVERRIDE_VALUES, MAX_VALUES, SecretKeyRef, TOO_LARGE,
 };
 use crate::decoded::Decoded;
 
@@ -134,6 +135,7 @@ impl DefinitionSpec {
                 ));
             }
             Self::Task(task) => {
+                check_overrides(task).map_err(|why| format!("spec.overrides: {why}"))?;
                 if task.script.is_some() && needs.databases.is_empty() == task.dbrps.is_empty() {
                     return Err(
                         "set either spec.dbrps or dbrp statements in the script, but not both"
@@ -144,6 +146,23 @@ impl DefinitionSpec {
             }
         }
         Ok(needs)
+    }
+}
+
+/// Members check the vars, and which tags the matchers may use.
+fn check_overrides(task: &KapacitorTaskSpec) -> Result<(), String> {
+    let without_vars = |entry| Override { vars: Map::new(), ..entry };
+    let matchers: Vec<_> = task_overrides(task)?.into_iter().map(without_vars).collect();
+    overrides::compile(&matchers).map(drop).map_err(|error| error.message)
+}
+
+pub(super) fn task_overrides(task: &KapacitorTaskSpec) -> Result<Vec<Override>, String> {
+    match &task.overrides {
+        Value::Null => Ok(Vec::new()),
+        list if *list == TOO_LARGE => {
+            Err(format!("the list has more than {MAX_OVERRIDE_VALUES} values"))
+        }
+        list => overrides::from_json(list).map_err(|error| error.message),
     }
 }
 

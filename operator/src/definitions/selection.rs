@@ -13,7 +13,7 @@ use kube::core::{Selector, SelectorExt as _};
 use serde_json::Value;
 
 use super::Labels;
-use super::resource::{Definition, DefinitionSpec, handler_spec};
+use super::resource::{Definition, DefinitionSpec, handler_spec, task_overrides};
 use super::status::{DefinitionReason, Verdict};
 use crate::context::Options;
 use crate::crd::{KapacitorCluster, SecretKeyRef};
@@ -328,6 +328,7 @@ impl Entry {
                 influxdb: self.influxdb.clone(),
                 template_id: self.template.as_ref().map_or_default(|(id, _)| id.clone()),
                 vars: task.vars.as_object().cloned().unwrap_or_default(),
+                overrides: task_overrides(task).expect("the task has been checked"),
                 dbrps: task
                     .dbrps
                     .iter()

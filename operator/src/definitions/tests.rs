@@ -332,6 +332,26 @@ fn handlers_cannot_read_the_secrets_of_a_cluster_in_their_namespace() {
 }
 
 #[test]
+fn a_thousand_overrides_reach_the_members_and_a_bad_matcher_does_not() {
+    let task = |overrides: &str| format!("{{template: t, overrides: [{overrides}]}}");
+    let many: Vec<_> =
+        (0..1000).map(|n| format!("{{match: [host=h{n}], vars: {{crit: {n}}}}}")).collect();
+    let entries = plan(&[
+        &format!("Task a/many {}", task(&many.join(", "))),
+        "Template a/t {script: 'stream|from()'}",
+    ]);
+    let mut changes = entries.iter().map(|entry| entry.change(|_| String::new()));
+    let sent = changes.find_map(|change| match change {
+        ManagedChange::Task(task) => Some(task.overrides),
+        _ => None,
+    });
+    assert_eq!(json!(sent)[999], json!({"match": ["host=h999"], "vars": {"crit": 999}}));
+
+    let error = spec("Task", &task("{match: [host]}")).check().expect_err("no operator");
+    assert!(error.starts_with("spec.overrides: override 1 (host): "), "{error}");
+}
+
+#[test]
 fn handlers_get_their_secrets_and_stay_within_their_namespace() {
     let entries = plan(&[
         "Handler a/all {topic: cpu, kind: publish, options: {Topics: [b.pager]}}",

@@ -13,6 +13,7 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use client::definition::READ_ONLY_KEYS;
+use client::overrides::OVERRIDE_KEYS;
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value as Json, json};
 use tick::VarType;
@@ -153,6 +154,22 @@ pub(crate) fn vars() -> Json {
             "description": {"type": ["string", "null"], "description": "A description of the var."},
         },
     }))
+}
+
+pub(crate) fn overrides() -> Json {
+    let mut matchers = list(string());
+    matchers["minItems"] = json!(1);
+    let keys = vec![
+        Key::new(
+            "match",
+            matchers,
+            "Matchers on the rule's `groupBy` tags, such as `[host=db*, path=/data]`.",
+        ),
+        Key::nullable("vars", vars(), "Values for the matching groups, such as `{crit: 98}`."),
+    ];
+    let mut entry = object(OVERRIDE_KEYS, keys);
+    entry["required"] = json!(["match"]);
+    list(entry)
 }
 
 /// Matches a word in any case. JSON Schema has no flag for that.

@@ -8,6 +8,7 @@ use reqwest::Method;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value as Json, json};
 
+use crate::overrides::Override;
 use crate::{Client, Error, HandlerSpec};
 
 #[derive(Clone, Default, Serialize, Deserialize)]
@@ -54,6 +55,8 @@ pub struct Comparison {
 pub struct Rule {
     pub script: String,
     pub vars: Map<String, Json>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub overrides: Vec<Override>,
     pub dbrps: Vec<Dbrp>,
 }
 

@@ -5,6 +5,8 @@ use model::Dbrp;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value as Json, json};
 
+use crate::overrides::{self, OVERRIDES, Override};
+
 /// An error in a definition. Displays as the text that the API returns.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{message}")]
@@ -60,7 +62,8 @@ pub enum TaskKind {
     Batch,
 }
 
-pub const TASK_KEYS: &[&str] = &["id", "type", "dbrps", "script", "status", "vars", "template-id"];
+pub const TASK_KEYS: &[&str] =
+    &["id", "type", "dbrps", "script", "status", "vars", OVERRIDES, "template-id"];
 
 /// `vars` is ignored, but responses contain it.
 pub const TEMPLATE_KEYS: &[&str] = &["id", "type", "script", "vars"];
@@ -91,7 +94,8 @@ pub fn check_keys(fields: &Map<String, Json>, known: &[&str]) -> Result<(), Inva
     keys.find_map(unknown).map_or(Ok(()), Err)
 }
 
-/// A request to create or change a task or template. Absent, empty and null fields are the same.
+/// A request to create or change a task or template. Absent, empty and null fields are the same,
+/// except for `overrides`.
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(rename_all = "kebab-case", default)]
 pub struct TaskRequest {
@@ -103,6 +107,9 @@ pub struct TaskRequest {
     pub script: String,
     pub status: Option<TaskStatus>,
     pub vars: Map<String, Json>,
+    /// An empty list removes the task's overrides.
+    #[serde(skip)]
+    pub overrides: Option<Vec<Override>>,
     pub template_id: String,
 }
 
@@ -117,17 +124,20 @@ impl TaskRequest {
     ) -> Result<Self, InvalidDefinition> {
         check_keys(&fields, keys)?;
         fields.retain(|_, value| !value.is_null());
-        Self::deserialize(&fields).map_err(|error| {
+        let overrides = fields.get(OVERRIDES).map(overrides::from_json).transpose()?;
+        let request = Self::deserialize(&fields).map_err(|error| {
             // serde does not name the key, so look for the first one that fails alone.
             let fails = |key: &&String| Self::deserialize(json!({*key: fields[*key]})).is_err();
             let key = fields.keys().find(fails).map_or("", String::as_str);
             InvalidDefinition::key(key, format!("invalid request: {key}: {error}"))
-        })
+        })?;
+        Ok(Self { overrides, ..request })
     }
 
     /// True if it changes more than the status or the id.
     pub fn defines(&self) -> bool {
-        let Self { dbrps, script, vars, template_id, .. } = self;
-        !(dbrps.is_empty() && script.is_empty() && vars.is_empty() && template_id.is_empty())
+        let Self { dbrps, script, vars, overrides, template_id, .. } = self;
+        overrides.is_some()
+            || !(dbrps.is_empty() && script.is_empty() && vars.is_empty() && template_id.is_empty())
     }
 }

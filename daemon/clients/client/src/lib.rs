@@ -32,6 +32,7 @@ pub mod incident;
 pub mod login;
 pub mod lost_value;
 pub mod managed;
+pub mod overrides;
 pub mod problem;
 pub mod recording;
 pub mod secrets;

@@ -10,6 +10,7 @@ use model::Dbrp;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value as Json, json};
 
+use crate::overrides::Override;
 use crate::{Client, Error};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -117,6 +118,9 @@ pub struct ManagedTask {
     pub script: String,
     /// Plain values, such as `{"warn": 80}`. The script determines their types.
     pub vars: Map<String, Json>,
+    /// Also with plain values.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub overrides: Vec<Override>,
     pub dbrps: Vec<Dbrp>,
     pub enabled: bool,
 }
@@ -138,7 +142,15 @@ pub enum RejectionKind {
     Conflict,
 }
 
+/// The key in the response of `GET /managed` that members of earlier releases lack. They would accept
+/// a task and drop its overrides.
+const TAKES_OVERRIDES: &str = "takes-overrides";
+
 impl ManagedChange {
+    fn has_overrides(&self) -> bool {
+        matches!(self, Self::Task(task) if !task.overrides.is_empty())
+    }
+
     pub fn key(&self) -> DefinitionKey {
         let (kind, id, topic) = match self {
             Self::Template { id, .. } => (DefinitionKind::Template, id, ""),
@@ -163,6 +175,17 @@ impl Client {
     /// Only the [errors of any request](Self#errors). An invalid change is a [`Rejection`], not an
     /// error.
     pub async fn change_managed(&self, changes: &[ManagedChange]) -> Result<Vec<Rejection>, Error> {
-        self.post(&["managed"], json!({"changes": changes})).await?.decode_list("rejections")
+        let would_drop = changes.iter().any(ManagedChange::has_overrides)
+            && self.get::<Json>(&["managed"], &[]).await?[TAKES_OVERRIDES] != true;
+        let (held, sent): (Vec<_>, Vec<_>) =
+            changes.iter().partition(|change| would_drop && change.has_overrides());
+        let response = self.post(&["managed"], json!({"changes": sent})).await?;
+        let mut rejections: Vec<Rejection> = response.decode_list("rejections")?;
+        rejections.extend(held.into_iter().map(|change| Rejection {
+            key: change.key(),
+            kind: RejectionKind::Invalid,
+            error: "every member must support overrides first: upgrade the cluster".to_owned(),
+        }));
+        Ok(rejections)
     }
 }

@@ -6,6 +6,7 @@ use model::Dbrp;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value as Json, json};
 
+use crate::overrides::Override;
 use crate::resource::Notes;
 use crate::{Client, Error, Level};
 
@@ -23,6 +24,8 @@ pub struct Task {
     /// The TICKscript, formatted.
     pub script: String,
     pub vars: Vars,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub overrides: Vec<Override>,
     /// The task's graph in the DOT language.
     pub dot: String,
     /// `enabled` or `disabled`.
@@ -260,6 +263,9 @@ pub struct DefinitionChange {
     /// Replaces all variables. Each is a plain value or a [`Var`].
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub vars: BTreeMap<String, Json>,
+    /// Replaces all overrides, also if the list is empty.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub overrides: Option<Vec<Override>>,
 }
 
 impl Client {

@@ -7,6 +7,8 @@ use tokio::net::TcpListener;
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::rustls::ServerConfig;
 
+use crate::managed::{ManagedChange, ManagedTask};
+use crate::overrides::Override;
 use crate::{Address, Client, Error, Options, Trust};
 
 fn client(url: &str, trust: Trust) -> Client {
@@ -170,4 +172,18 @@ async fn an_unreachable_member_is_reported_with_the_reason() {
         let error = client(url, Trust::System).ping().await.expect_err(why);
         assert_eq!(error.to_string(), format!("cannot reach {url}: {why}"));
     }
+}
+
+#[tokio::test]
+async fn a_member_that_would_drop_overrides_does_not_get_their_task() {
+    let older = "HTTP/1.1 200 OK\r\nX-Kapacitor-Version: 1\r\nContent-Type: application/json\r\n\
+                 Connection: close\r\n\r\n{\"managed\": [], \"rejections\": []}";
+    let task = |id: &str, overrides| {
+        ManagedChange::Task(ManagedTask { id: id.to_owned(), overrides, ..ManagedTask::default() })
+    };
+    let changes = [task("plain", Vec::new()), task("tuned", vec![Override::default()])];
+    let member = client(&serve(older).await, Trust::System);
+    let rejections = member.change_managed(&changes).await.expect("a response");
+    let ids: Vec<_> = rejections.iter().map(|rejection| &*rejection.key.id).collect();
+    assert_eq!(ids, ["tuned"]);
 }

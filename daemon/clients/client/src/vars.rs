@@ -70,8 +70,27 @@ fn with_type(kind: VarType, value: &Json) -> Result<Json, String> {
 /// # Errors
 /// Names the first var whose type is unknown, or whose value does not fit its type.
 pub fn from_json(vars: &Map<String, Json>) -> Result<Vars, InvalidDefinition> {
-    let mut budget = MAX_REGEXES;
-    vars.iter().map(|(name, var)| Ok((name.clone(), read_var(name, var, &mut budget)?))).collect()
+    from_json_within(vars, &mut { MAX_REGEXES })
+}
+
+/// Like [`from_json`], with the memory that is left for regular expressions.
+pub(crate) fn from_json_within(
+    vars: &Map<String, Json>,
+    budget: &mut usize,
+) -> Result<Vars, InvalidDefinition> {
+    vars.iter().map(|(name, var)| Ok((name.clone(), read_var(name, var, budget)?))).collect()
+}
+
+/// The value of a stored var, as a task file has it.
+pub fn plain(stored: &Json) -> Json {
+    match (stored["type"].as_str(), &stored["value"]) {
+        (Some("duration"), Json::Number(nanos)) => {
+            Duration(nanos.as_i64().unwrap_or(0)).to_string().into()
+        }
+        (Some("star"), _) => "*".into(),
+        (_, Json::Array(items)) => items.iter().map(plain).collect(),
+        (_, other) => other.clone(),
+    }
 }
 
 /// `budget` is the memory that is left for regular expressions, in bytes.

@@ -37,7 +37,7 @@ const MAX_STEPS_OF_ALERT: usize = 1 << 14;
 const TYPICAL_CHARS: usize = 64;
 
 /// The highest [`Selector::cost`] of a silence.
-pub(crate) const MAX_COST: usize = 1 << 15;
+const MAX_COST: usize = 1 << 15;
 
 /// An alert must match every part that is not empty. In patterns, `*` matches any text and `?` any
 /// character.
@@ -172,6 +172,11 @@ impl Selector {
     pub fn cost(&self) -> usize {
         let patterns = self.patterns().into_iter().map(|(_, pattern)| wildcards::cost(pattern));
         patterns.chain(self.matchers.iter().map(Matcher::cost)).sum()
+    }
+
+    /// True if its [cost](Self::cost) is too high to match it against every alert.
+    pub fn is_costly(&self) -> bool {
+        self.cost() > MAX_COST
     }
 
     /// False if it matches no alert of this level.

@@ -12,7 +12,7 @@ use alert::{Body, Event, Level};
 use model::{Duration, Str, Time};
 use serde::{Deserialize, Serialize};
 
-use crate::selector::{MAX_COST, Subject};
+use crate::selector::Subject;
 use crate::{Calendar, InvalidPeriod, InvalidSelector, Selector};
 
 /// Maximum length of the id, the author and the comment, in characters.
@@ -82,7 +82,7 @@ impl Silence {
     /// text is too long, or the silence does not end after it begins.
     pub fn validate(&self) -> Result<(), InvalidSilence> {
         self.selector.validate()?;
-        if self.selector.cost() > MAX_COST {
+        if self.selector.is_costly() {
             return Err(InvalidSilence::Costly);
         }
         let levels = [Level::Info, Level::Warning, Level::Critical];

@@ -16,6 +16,8 @@ pub use client::definition::{
     TASK_KEYS, TEMPLATE_KEYS, TaskKind, TaskRequest, TaskStatus, check_keys,
 };
 
+pub use client::overrides::Override;
+
 pub use self::error::{TaskError, TaskResult};
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -47,6 +49,9 @@ pub struct TaskDefinition {
     /// The fields that a later release has added. They have no effect here, but an edit keeps them.
     #[serde(flatten)]
     pub later_fields: BTreeMap<String, Json>,
+    /// Other vars for some groups, in the same format. The first match wins.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub overrides: Vec<Override>,
 }
 
 impl TaskDefinition {
@@ -71,16 +76,20 @@ impl TaskDefinition {
     pub fn runs_like(&self, other: &Self) -> bool {
         self.script == other.script
             && self.vars == other.vars
+            && self.overrides == other.overrides
             && self.dbrps == other.dbrps
             && self.prefix() == other.prefix()
             && self.influxdb() == other.influxdb()
             && self.privileged == other.privileged
     }
 
-    /// Returns a hash of the script and the vars.
+    /// Returns a hash of the script, the vars and the overrides.
     pub(crate) fn version(&self) -> u64 {
         let vars = Json::Object(self.vars.clone()).to_string();
-        xxh3_64_with_seed(vars.as_bytes(), xxh3_64(self.script.as_bytes()))
+        let hash = xxh3_64_with_seed(vars.as_bytes(), xxh3_64(self.script.as_bytes()));
+        self.overrides.iter().fold(hash, |hash, Override { matchers, vars }| {
+            xxh3_64_with_seed(serde_json::json!((matchers, vars)).to_string().as_bytes(), hash)
+        })
     }
 }
 
@@ -138,5 +147,8 @@ mod tests {
             serde_json::from_str(STORED).expect("new fields have a default: see docs/formats.md");
         assert!(task.later_fields.is_empty(), "a field was renamed: see docs/formats.md");
         Recording::new("version: 1837c4b356c4aa9a").check_hash("version", task.version());
+
+        let overrides = vec![Override { matchers: vec!["host=a".into()], vars: task.vars.clone() }];
+        assert_ne!(TaskDefinition { overrides, ..task.clone() }.version(), task.version());
     }
 }

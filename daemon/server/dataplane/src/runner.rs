@@ -299,7 +299,8 @@ impl Runner {
     pub fn plan(&self, task: &TaskDefinition) -> TaskResult<Plan> {
         let functions = self.context.functions.known();
         let deadman = self.context.global_deadman;
-        let checked = script::evaluate(&task.script, Some(&task.vars), &functions, deadman);
+        let checked =
+            script::evaluate(&task.script, Some(&task.vars), &task.overrides, &functions, deadman);
         let checked = checked.map_err(|error| TaskError::Invalid(error.to_string()))?;
         namespace::confine(checked.plan, task)
     }

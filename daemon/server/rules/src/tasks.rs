@@ -177,7 +177,16 @@ impl Tasks {
     /// # Errors
     /// Those of [`script::check`].
     pub fn check_script(&self, task: &TaskDefinition) -> TaskResult<CheckedScript> {
-        script::check(&task.script, &task.vars, &self.functions())
+        script::check(&task.script, &task.vars, &task.overrides, &self.functions())
+    }
+
+    /// Like [`Self::check_script`], for questions about a task's sources, nodes and handlers. Its
+    /// overrides don't change those, and each one costs another evaluation of the script.
+    pub(crate) fn check_without_overrides(
+        &self,
+        task: &TaskDefinition,
+    ) -> TaskResult<CheckedScript> {
+        script::check(&task.script, &task.vars, &[], &self.functions())
     }
 
     pub fn functions(&self) -> Arc<engine::Functions> {

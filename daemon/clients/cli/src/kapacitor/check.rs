@@ -214,6 +214,8 @@ impl Checker {
             let declared = compile::declared_vars(&task.script, &task.vars).map_err(in_script)?;
             let vars = compile::read_vars(&task.vars, &declared).map_err(invalid)?;
             script::check_task(&task.script, &vars, &task.dbrps).map_err(in_script)?;
+            let overrides = task.overrides.as_deref().unwrap_or_default();
+            script::check_overrides(&program, &task.script, &vars, overrides).map_err(invalid)?;
             self.note_defects(&source.name, &task.script, &vars, &task.dbrps);
         }
         check_dbrps(&task, !program.dbrps().is_empty()).map_err(invalid)

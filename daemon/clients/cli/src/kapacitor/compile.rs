@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use client::definition::InvalidDefinition;
+use client::overrides::{self, OVERRIDES, Override};
 use engine::{Definition, Functions, Plan};
 use serde_json::{Map, Value as Json};
 use tick::ast::Program;
@@ -10,6 +11,24 @@ use tick::{Diagnostic, Var};
 
 pub(super) fn task(script: &str, vars: &BTreeMap<String, Var>) -> Result<Plan, Diagnostic> {
     build(script, vars, false)
+}
+
+/// Adds overrides, as people write them, to the `plain` plan that [`task`] has made of a script.
+pub(super) fn with_overrides(
+    program: &Program,
+    plain: Plan,
+    vars: &BTreeMap<String, Var>,
+    overrides: &[Override],
+) -> Result<Plan, InvalidDefinition> {
+    if overrides.is_empty() {
+        return Ok(plain);
+    }
+    let compiled = overrides::compile(&overrides::normalize(overrides, plain.vars())?)?;
+    let functions = &Functions::new();
+    let task_type = plain.task_type();
+    let definition = Definition { task_type, vars, template: false, functions, deadman: None };
+    Plan::with_overrides(program, definition, &compiled)
+        .map_err(|error| InvalidDefinition::key(OVERRIDES, error.to_string()))
 }
 
 /// The vars of a template need no values.

@@ -28,7 +28,11 @@ pub(crate) const TASK: Command = Command {
         Flag::value("dbrp", "DB.RP", "database and retention policy to read; may be repeated"),
         Flag::value("template", "ID", "template to create the task from"),
         Flag::value("vars", "FILE", "YAML or JSON file with variables, such as `hold: 30m`"),
-        Flag::value("file", "FILE", "YAML or JSON file with template-id, dbrps and vars"),
+        Flag::value(
+            "file",
+            "FILE",
+            "YAML or JSON file with template-id, dbrps, vars and overrides",
+        ),
         Flag::switch("no-reload", "do not restart the task if it is running"),
     ],
     run: |call| Box::pin(task(call)),
@@ -66,6 +70,7 @@ struct TaskFile {
     template_id: String,
     dbrps: Vec<FileDbRp>,
     vars: Vars,
+    overrides: Option<Json>,
 }
 
 #[derive(Deserialize)]
@@ -154,7 +159,7 @@ fn task_change(call: &Call, id: &str) -> Result<DefinitionChange, Failure> {
     change.template_id = call.value("template").map(str::to_owned);
     if let Some(name) = call.value("file") {
         let task: TaskFile =
-            file::decode_definition(name, &["id", "template-id", "dbrps", "vars"])?;
+            file::decode_definition(name, &["id", "template-id", "dbrps", "vars", "overrides"])?;
         if !task.id.is_empty() && task.id != id {
             return Err(format!("Task id given on command line does not match id in {name}").into());
         }
@@ -166,6 +171,8 @@ fn task_change(call: &Call, id: &str) -> Result<DefinitionChange, Failure> {
             change.dbrps = dbrps.map_err(|why| format!("{name}: {why}"))?;
         }
         change.vars = task.vars;
+        let overrides = task.overrides.as_ref().map(client::overrides::from_json).transpose();
+        change.overrides = overrides.map_err(|error| format!("{name}: {error}"))?;
     }
     if let Some(name) = call.value("vars") {
         change.vars = read_vars(name)?;

@@ -89,7 +89,9 @@ impl Definitions {
         all.handlers = client.all_handlers().await?;
         all.silences = match client.get_list(&["silences"], &[]).await {
             // The original has no silences.
-            Err(error) if error.is_missing() => Vec::new(),
+            Err(client::Error::Refused { status: 404, .. } | client::Error::NotTheApi { .. }) => {
+                Vec::new()
+            }
             result => result?,
         };
         let now = dates::now();
@@ -130,13 +132,16 @@ struct Export {
 
 impl Export {
     fn task(&mut self, task: Task, templates: &BTreeMap<String, String>) {
-        let Task { id, template_id, script, vars, dbrps, status, .. } = task;
+        let Task { id, template_id, script, vars, overrides, dbrps, status, .. } = task;
         let mut spec = match templates.get(&template_id) {
             Some(template) => json!({"template": template}),
             None => json!({"script": script}),
         };
         if !vars.is_empty() {
             spec["vars"] = vars.into_iter().map(|(name, var)| (name, plain(var))).collect();
+        }
+        if !overrides.is_empty() {
+            spec["overrides"] = client::overrides::to_plain(&overrides);
         }
         if !dbrps.is_empty() {
             spec["dbrps"] = json!(dbrps);

@@ -278,7 +278,7 @@ impl Import {
 
     /// Turns a task of the old server into a definition that this member accepts.
     fn convert(&mut self, task: &Task) -> DefinitionChange {
-        let Task { id, script, mut vars, mut dbrps, .. } = task.clone();
+        let Task { id, script, mut vars, overrides, mut dbrps, .. } = task.clone();
         if let Ok(program) = tick::parse(&script) {
             // The original ignores values for undeclared variables, but this member rejects them.
             let declared = program.declared_vars();
@@ -301,7 +301,16 @@ impl Import {
         let script = Some(script);
         let status = Some("disabled".to_owned());
         let vars = vars.into_iter().map(|(name, var)| (name, serde_json::json!(var))).collect();
-        DefinitionChange { id, script, status, vars, dbrps, ..DefinitionChange::default() }
+        let overrides = (!overrides.is_empty()).then_some(overrides);
+        DefinitionChange {
+            id,
+            script,
+            status,
+            vars,
+            overrides,
+            dbrps,
+            ..DefinitionChange::default()
+        }
     }
 
     async fn report_the_rest(&mut self) {

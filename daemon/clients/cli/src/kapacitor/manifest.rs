@@ -17,7 +17,7 @@ use client::apply::Rule;
 use client::definition::{InvalidDefinition, Place};
 use client::document::EXTENSIONS;
 use client::yaml::{self, Limit};
-use client::{document, folder, handler_resource, lost_value};
+use client::{document, folder, handler_resource, lost_value, overrides};
 use model::Dbrp;
 use serde::Deserialize as _;
 use serde_json::Value as Json;
@@ -241,17 +241,21 @@ impl Resource {
         })
     }
 
-    /// The vars and databases of a task, with the script of its [holder](Self::script_holder).
-    pub(super) fn rule(&self, holder: &Self) -> Rule {
+    /// The vars, overrides and databases of a task, with the script of its
+    /// [holder](Self::script_holder).
+    pub(super) fn rule(&self, holder: &Self) -> Result<Rule, String> {
         let dbrp = |entry: &Json| Dbrp {
             db: text(&entry["db"]).into(),
             rp: entry["rp"].as_str().unwrap_or("autogen").into(),
         };
-        Rule {
+        let list = self.spec().get("overrides").filter(|list| !list.is_null());
+        let overrides = list.map(overrides::from_json).transpose();
+        Ok(Rule {
+            overrides: overrides.map_err(|error| self.spec_error(error))?.unwrap_or_default(),
             script: holder.script().unwrap_or_default().to_owned(),
             vars: self.spec()["vars"].as_object().cloned().unwrap_or_default(),
             dbrps: self.spec()["dbrps"].as_array().into_iter().flatten().map(dbrp).collect(),
-        }
+        })
     }
 
     /// Checks a handler, and returns it with stand-ins for the values from Secrets.

@@ -78,11 +78,15 @@ pub(super) fn render_task(task: &Task) -> String {
     });
     let vars = table::render([left("Name", 30), left("Type", 10), left("Value", 40)], rows);
     let vars = if task.vars.is_empty() { String::new() } else { format!("Vars:\n{vars}") };
+    let rows = task.overrides.iter().map(|entry| [entry.to_string(), entry.describe_vars()]);
+    let overrides = table::render([left("Match", 30), left("Vars", 0)], rows);
+    let overrides =
+        if task.overrides.is_empty() { String::new() } else { format!("Overrides:\n{overrides}") };
     format!(
         "ID: {id}\nError: {error}\n{problem}Template: {template_id}\nType: {kind}\nStatus: {status}\n\
          Executing: {executing}\n{members}{memory}{arrivals}{event_time}{pending}\
          Created: {created}\nModified: {modified}\n{author}LastEnabled: {enabled}\n\
-         Databases Retention Policies: {dbrps}\n{index}TICKscript:\n{script}\n{vars}DOT:\n{dot}\n"
+         Databases Retention Policies: {dbrps}\n{index}TICKscript:\n{script}\n{vars}{overrides}DOT:\n{dot}\n"
     )
 }
 

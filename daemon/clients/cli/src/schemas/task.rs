@@ -3,7 +3,7 @@
 use client::definition::{TASK_KEYS, TaskKind, TaskStatus};
 use serde_json::{Value as Json, json};
 
-use super::{Key, compare, definition, list, string, variant_names, vars};
+use super::{Key, compare, definition, list, overrides, string, variant_names, vars};
 
 #[test]
 fn generated_schema_of_task_files_is_fresh() {
@@ -32,6 +32,12 @@ fn task() -> Json {
             vars(),
             "Values for the script's vars, such as `{crit: 95, hold: 30m}`. Write lambdas as \
              strings.",
+        ),
+        Key::nullable(
+            "overrides",
+            overrides(),
+            "Other values of the vars for some groups, such as a threshold for one host. The first \
+             match wins.",
         ),
         Key::nullable("status", statuses, "Whether the task runs. The default is `enabled`."),
         Key::nullable("type", kinds, "Ignored, because the script determines the type."),

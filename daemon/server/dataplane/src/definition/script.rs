@@ -2,8 +2,9 @@
 
 use std::fmt::Display;
 
+use client::overrides::{self, Override};
 use client::vars;
-use engine::{Functions, Plan};
+use engine::{Functions, OverrideError, Plan};
 use model::{Dbrp, Duration};
 use platform::access::auth::exec_permission::ExecRight;
 use receiver::Action;
@@ -55,13 +56,14 @@ pub fn actions(plan: &Plan) -> impl Iterator<Item = Action> {
 /// Parses and evaluates the script of a task.
 ///
 /// # Errors
-/// [`TaskError::Invalid`] with the first mistake in the script or the vars.
+/// [`TaskError::Invalid`] with the first mistake in the script, the vars or the overrides.
 pub fn check(
     script: &str,
     vars: &Map<String, Json>,
+    overrides: &[Override],
     udfs: &Functions,
 ) -> TaskResult<CheckedScript> {
-    evaluate(script, Some(vars), udfs, None)
+    evaluate(script, Some(vars), overrides, udfs, None)
 }
 
 /// Parses and evaluates the script of a template, whose vars need no values.
@@ -69,7 +71,7 @@ pub fn check(
 /// # Errors
 /// [`TaskError::Invalid`] with the first mistake in the script.
 pub fn check_template(script: &str, udfs: &Functions) -> TaskResult<CheckedScript> {
-    evaluate(script, None, udfs, None)
+    evaluate(script, None, &[], udfs, None)
 }
 
 /// `vars` is `None` for a template. `deadman` has the threshold and the interval of the node that
@@ -77,6 +79,7 @@ pub fn check_template(script: &str, udfs: &Functions) -> TaskResult<CheckedScrip
 pub(crate) fn evaluate(
     script: &str,
     vars: Option<&Map<String, Json>>,
+    overrides: &[Override],
     functions: &Functions,
     deadman: Option<(f64, Duration)>,
 ) -> TaskResult<CheckedScript> {
@@ -84,7 +87,11 @@ pub(crate) fn evaluate(
     let template = vars.is_none();
     let vars = &vars.map(vars::from_json).transpose()?.unwrap_or_default();
     let definition = engine::Definition { task_type, vars, template, functions, deadman };
-    let plan = Plan::from_program(&program, definition).map_err(invalid)?;
+    let plan = Plan::with_overrides(&program, definition, &overrides::compile(overrides)?);
+    let plan = plan.map_err(|error| match error {
+        OverrideError::Script(error) => invalid(error),
+        error @ OverrideError::Override { .. } => TaskError::Invalid(error.to_string()),
+    })?;
     let kind = if task_type == TaskType::Batch { TaskKind::Batch } else { TaskKind::Stream };
     Ok(CheckedScript { plan, kind, dbrps: program.dbrps() })
 }
@@ -122,6 +129,21 @@ pub fn typed_vars(
     }
     let plan = check_template(script, udfs)?.plan;
     Ok(vars::normalize(&vars::with_types(vars, plan.vars())?)?)
+}
+
+/// Converts the overrides of a request to the stored format.
+///
+/// # Errors
+/// [`TaskError::Invalid`] if the script or a value is invalid, or a var isn't declared.
+pub fn normalize_overrides(
+    script: &str,
+    overrides: &[Override],
+    udfs: &Functions,
+) -> TaskResult<Vec<Override>> {
+    if overrides.is_empty() {
+        return Ok(Vec::new());
+    }
+    Ok(overrides::normalize(overrides, check_template(script, udfs)?.plan.vars())?)
 }
 
 /// Returns an error text for each var that the script does not declare.

@@ -116,6 +116,7 @@ fn add(
                 template_id,
                 script,
                 vars,
+                overrides,
                 dbrps,
                 enabled,
             } = task;
@@ -127,6 +128,7 @@ fn add(
                 template_id,
                 script,
                 vars,
+                overrides: Some(overrides),
                 dbrps,
                 status,
             })

@@ -30,7 +30,7 @@ pub async fn for_task(tasks: &Tasks, id: &str, is_redefined: bool) -> Vec<String
         notes.extend(inspect::findings::defects(tasks, &task).iter().map(ToString::to_string));
     }
     if tasks.runner.cluster().align_windows
-        && let Ok(checked) = tasks.check_script(&task)
+        && let Ok(checked) = tasks.check_without_overrides(&task)
     {
         let windows = checked.plan.unaligned_windows().into_iter();
         let windows = windows.map(|(node, every)| format!("{node} to multiples of {every}"));
@@ -84,7 +84,7 @@ async fn findings_with_influxdb(tasks: &Tasks, task: &TaskDefinition) -> Vec<Fin
 
 /// True if the inventory has the fields and tags of all measurements that the task reads.
 fn has_keys_for(tasks: &Tasks, task: &TaskDefinition, all: &Inventory) -> bool {
-    let Ok(checked) = tasks.check_script(task) else { return false };
+    let Ok(checked) = tasks.check_without_overrides(task) else { return false };
     checked.plan.measurements().iter().all(|read| {
         let has_keys = |dbrp: &Dbrp| {
             all.get(&*dbrp.db)
@@ -96,7 +96,7 @@ fn has_keys_for(tasks: &Tasks, task: &TaskDefinition, all: &Inventory) -> bool {
 
 /// See [`engine::Plan::likely_mistakes`].
 fn likely_mistakes(tasks: &Tasks, task: &TaskDefinition) -> Vec<String> {
-    match (tasks.check_script(task), tick::parse(&task.script)) {
+    match (tasks.check_without_overrides(task), tick::parse(&task.script)) {
         (Ok(checked), Ok(program)) => checked.plan.likely_mistakes(&program),
         _ => Vec::new(),
     }

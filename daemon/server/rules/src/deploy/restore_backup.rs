@@ -14,14 +14,15 @@ use platform::store::backup::Backup;
 use rpc::{RegisterKey, RegisterState};
 use tokio::task::block_in_place;
 
+use super::older_members::OlderMembers;
 use crate::tasks::commit::{Edit, Transaction};
 use crate::tasks::{TASKS, TEMPLATES, Tasks};
 
 /// Adds all of the missing definitions, or none.
 ///
 /// # Errors
-/// If the backup cannot be decoded, or the definitions don't fit or cannot be stored. A task that
-/// does not start is only logged.
+/// If the backup cannot be decoded, or the definitions don't fit, need a newer release on some
+/// member, or cannot be stored. A task that does not start is only logged.
 pub async fn restore(tasks: &Tasks, backup: &Backup) -> TaskResult<Restored> {
     let registers = block_in_place(|| registers(backup))?;
     let edits = block_in_place(|| edits(backup))?;
@@ -44,6 +45,15 @@ pub async fn restore(tasks: &Tasks, backup: &Backup) -> TaskResult<Restored> {
         Edit::PutTemplate(template) => tasks.template(&template.id).is_some(),
         Edit::DeleteTask(_) | Edit::DeleteTemplate(_) => false,
     });
+    let older = OlderMembers::find(tasks).await;
+    for edit in &edits {
+        let supported = match edit {
+            Edit::PutTask(task) => older.check_task(tasks, None, task),
+            Edit::PutTemplate(template) => older.check_template(tasks, template),
+            Edit::DeleteTask(_) | Edit::DeleteTemplate(_) => Ok(()),
+        };
+        supported.map_err(|error| error.map_text(|text| format!("{}: {text}", edit.key())))?;
+    }
     let restored =
         Restored { added: names(&registers, &edits), kept: names(&kept_registers, &kept_edits) };
     registers.extend(tasks.shared_entries(&edits));

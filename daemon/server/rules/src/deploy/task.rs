@@ -88,9 +88,10 @@ fn patched(
         "" if tasks.template(&old.template_id).is_some() => &old.template_id,
         given => given,
     };
-    // Any part of the old script or vars that remains needs a privileged author, too.
+    // Any part of the old script, vars or overrides that remains needs a privileged author, too.
     let is_rewritten = (!request.script.is_empty() || !request.template_id.is_empty())
-        && (!request.vars.is_empty() || old.vars.is_empty());
+        && (!request.vars.is_empty() || old.vars.is_empty())
+        && (request.overrides.is_some() || old.overrides.is_empty());
     let right = plan.right_with(template).and(is_rewritten || old.privileged);
     new.modified_by.clone_from(&right.author);
     if !template.is_empty() || !request.script.is_empty() {
@@ -117,8 +118,13 @@ fn patched(
         };
     }
 
+    if let Some(overrides) = &request.overrides {
+        new.overrides = script::normalize_overrides(&new.script, overrides, &tasks.functions())?;
+    }
+
     let checked = tasks.check_script(&new)?;
-    if right.is_full || new.script != old.script || new.vars != old.vars {
+    let has_new_values = new.vars != old.vars || new.overrides != old.overrides;
+    if right.is_full || new.script != old.script || has_new_values {
         checked.permit(&right)?;
         new.privileged = right.is_full;
     }

@@ -21,7 +21,7 @@ pub fn find(tasks: &Tasks) -> Vec<Disagreement> {
     let aligns = tasks.runner.cluster().align_windows;
     let mut found = Vec::new();
     for task in tasks.enabled() {
-        let Ok(CheckedScript { plan, .. }) = tasks.check_script(&task) else { continue };
+        let Ok(CheckedScript { plan, .. }) = tasks.check_without_overrides(&task) else { continue };
         let mut nodes = plan.disagreeing();
         if !aligns {
             let why = "its windows are not aligned: add .align(), or set align-windows";

@@ -83,7 +83,7 @@ pub async fn inventory_for(tasks: &Tasks, definitions: &[TaskDefinition]) -> Opt
     let mut measurements = BTreeSet::new();
     block_in_place(|| {
         for task in definitions {
-            let Ok(checked) = tasks.check_script(task) else { continue };
+            let Ok(checked) = tasks.check_without_overrides(task) else { continue };
             for read in checked.plan.measurements() {
                 let databases = task.dbrps.iter().map(|dbrp| &*dbrp.db);
                 measurements.extend(databases.map(|db| (db, read.measurement.clone())));
@@ -101,7 +101,7 @@ pub fn examine(
     inventory: Option<&Inventory>,
 ) -> Vec<Finding> {
     // A task with an invalid script already shows its error.
-    let Ok(checked) = tasks.check_script(task) else { return Vec::new() };
+    let Ok(checked) = tasks.check_without_overrides(task) else { return Vec::new() };
     let text = "one of the task's vars has no effect";
     let unused = |remedy| Finding { kind: FindingKind::UnknownVar, text: text.into(), remedy };
     let undeclared = script::undeclared(&task.script, &task.vars);
@@ -121,7 +121,7 @@ pub fn examine(
 
 /// The [defects](Plan::defects) of a task that this member's configuration doesn't make up for.
 pub fn defects(tasks: &Tasks, task: &TaskDefinition) -> Vec<Defect> {
-    let Ok(checked) = tasks.check_script(task) else { return Vec::new() };
+    let Ok(checked) = tasks.check_without_overrides(task) else { return Vec::new() };
     let has_global_handler = tasks.runner.services().sections().global().next().is_some();
     let mut defects = checked.plan.defects();
     defects.retain(|defect| !(has_global_handler && matches!(defect, Defect::NoReceiver { .. })));

@@ -1,10 +1,10 @@
-//! A new task, or one with another script or other vars. It is checked like a definition, but never
-//! stored.
+//! A new task, or one with another script, other vars or other overrides. It is checked like a
+//! definition, but never stored.
 
 use std::collections::BTreeMap;
 
 use client::vars;
-use dataplane::definition::{TaskDefinition, TaskKind, TaskStatus, check_id, script};
+use dataplane::definition::{Override, TaskDefinition, TaskKind, TaskStatus, check_id, script};
 use dataplane::runner::Runner;
 use engine::{Definition, Plan};
 use model::Dbrp;
@@ -64,13 +64,14 @@ pub fn declared_vars(runner: &Runner, script: &str) -> Result<Vec<(String, Var)>
 /// the `current` task.
 ///
 /// # Errors
-/// If the script or the vars are invalid, the script names another database, or it reads files that
-/// `right` does not permit.
+/// If the script, the vars or the overrides are invalid, the script names another database, or it
+/// reads files that `right` does not permit.
 pub fn build(
     runner: &Runner,
     current: &TaskDefinition,
     script: String,
     vars: Map<String, Json>,
+    overrides: &[Override],
     right: &ExecRight,
 ) -> Result<Draft, Mistake> {
     let program = tick::parse(&script)?;
@@ -81,7 +82,9 @@ pub fn build(
         return Err(foreign_database(&script, other));
     }
     let dbrps = if declared.is_empty() { current.dbrps.clone() } else { declared.into() };
-    let task = TaskDefinition { dbrps, script, vars, ..current.clone() };
+    let overrides = script::normalize_overrides(&script, overrides, &runner.functions().known());
+    let overrides = overrides.map_err(Mistake::general)?;
+    let task = TaskDefinition { dbrps, script, vars, overrides, ..current.clone() };
     let plan = runner.plan(&task).map_err(Mistake::general)?;
     if !task.runs_like(current) {
         // The draft's handlers do nothing, but its messages could show what is in the files.
@@ -100,6 +103,7 @@ pub fn build_new(
     id: &str,
     script: String,
     vars: Map<String, Json>,
+    overrides: &[Override],
     right: &ExecRight,
 ) -> Result<Draft, Mistake> {
     check_id("task", id).map_err(Mistake::general)?;
@@ -129,8 +133,9 @@ pub fn build_new(
         privileged: right.is_full,
         owner: alert::Owner::Api,
         later_fields: BTreeMap::new(),
+        overrides: Vec::new(),
     };
-    build(runner, &blank, script, vars, right)
+    build(runner, &blank, script, vars, overrides, right)
 }
 
 /// Unlike the evaluation of a defined task, it keeps the line of an error. Without `vars`,

@@ -18,7 +18,8 @@ pub(super) fn describe(old: &TaskDefinition, new: &TaskDefinition) -> Option<Rul
         TaskStatus::Enabled => EditVerb::Enabled,
         TaskStatus::Disabled => EditVerb::Disabled,
     };
-    let changes = changed_lines(&old.script, &new.script).into_iter();
+    let overrides = (old.overrides != new.overrides).then(|| "the overrides".to_owned());
+    let changes = changed_lines(&old.script, &new.script).into_iter().chain(overrides);
     Some(RuleEdit {
         task: new.id.as_str().into(),
         at: new.modified,

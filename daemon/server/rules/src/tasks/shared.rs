@@ -97,6 +97,9 @@ pub fn as_task(text: &str) -> Option<String> {
     if script::declared_dbrps(&task.script).is_empty() {
         request["dbrps"] = json!(task.dbrps);
     }
+    if !task.overrides.is_empty() {
+        request["overrides"] = json!(task.overrides);
+    }
     Some(request.to_string())
 }
 

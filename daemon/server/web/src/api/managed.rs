@@ -25,6 +25,9 @@ use super::response::{ApiError, ApiResult, ok, raw};
 #[derive(Serialize)]
 struct Inventory {
     managed: Vec<ManagedState>,
+    /// Always true. It tells this member from one that would drop the overrides of a task.
+    #[serde(rename = "takes-overrides")]
+    takes_overrides: bool,
 }
 
 #[derive(Deserialize)]
@@ -74,7 +77,8 @@ pub(super) async fn list(app: AppState, problems: Extension<Arc<Problems>>) -> A
             state.error.clone_from(&problem.text);
         }
     }
-    let body = serde_json::to_vec(&Inventory { managed }).map_err(ApiError::failed)?;
+    let body = serde_json::to_vec(&Inventory { managed, takes_overrides: true })
+        .map_err(ApiError::failed)?;
     Ok(raw(StatusCode::OK, body))
 }
 

@@ -288,8 +288,8 @@ paths:
     post:
       operationId: applyFolder
       tags: [tasks]
-      summary: Apply a directory of tasks, templates and handlers
-      description: If any file is invalid, nothing changes.
+      summary: Apply a directory of tasks, templates, handlers and silences
+      description: If any file is invalid, nothing changes. The set's silences that have no file end, even without `prune`.
       x-permission: api
       parameters: [{$ref: '#/components/parameters/dryRun'}]
       requestBody:
@@ -1806,6 +1806,24 @@ components:
           type: object
           additionalProperties: true
           description: Plain values such as "30m", or objects with type and value.
+        overrides:
+          type: array
+          items: {$ref: '#/components/schemas/Override'}
+          description: Replaces all overrides. An empty list removes them.
+
+    Override:
+      type: object
+      description: Other values of a task's vars for some of its groups. The first match wins.
+      required: [match]
+      properties:
+        match:
+          type: array
+          items: {type: string}
+          description: Matchers on the rule's groupBy tags, such as host=db*. A group must match all of them.
+        vars:
+          type: object
+          additionalProperties: true
+          description: Plain values, or objects with type and value. Responses always have the objects.
 
     Task:
       type: object
@@ -1817,8 +1835,9 @@ components:
         template-id: {type: string}
         type: {$ref: '#/components/schemas/TaskType'}
         dbrps: {type: array, items: {$ref: '#/components/schemas/DbRp'}}
-        script: {type: string, description: The script and vars are hidden unless you have the `api` permission.}
+        script: {type: string, description: 'The script, vars and overrides are hidden unless you have the `api` permission.'}
         vars: {type: object, additionalProperties: {$ref: '#/components/schemas/Var'}}
+        overrides: {type: array, items: {$ref: '#/components/schemas/Override'}, description: Omitted if there are none.}
         dot: {type: string, description: 'The node graph, in Graphviz format.'}
         status: {$ref: '#/components/schemas/TaskStatus'}
         executing: {type: boolean}
@@ -1986,7 +2005,7 @@ components:
           additionalProperties:
             type: array
             items: {type: object, additionalProperties: true, nullable: true}
-          description: The script, vars and dbrps of each task, before and after.
+          description: The script, vars, overrides and dbrps of each task, before and after.
         handlers:
           type: array
           items: {type: object, additionalProperties: true}
@@ -2178,14 +2197,14 @@ components:
       type: object
       required: [id, begin, end, author, comment]
       properties:
-        id: {type: string}
+        id: {type: string, description: 'A UUID, or SET:NAME:SUFFIX for a silence from a file.'}
         match: {$ref: '#/components/schemas/Matchers'}
         topic: {type: string}
         task: {type: string}
         alert: {type: string}
         level: {$ref: '#/components/schemas/Level'}
         begin: {type: string, format: date-time}
-        end: {type: string, format: date-time}
+        end: {type: string, format: date-time, description: In the year 2262 for a file that sets no end.}
         during: {type: array, items: {type: string}}
         author: {type: string}
         comment: {type: string}
@@ -2774,6 +2793,7 @@ components:
       required: [managed]
       properties:
         managed: {type: array, items: {$ref: '#/components/schemas/ManagedState'}}
+        takes-overrides: {type: boolean, description: 'Absent on earlier releases, which would drop the overrides of a task.'}
 
     ManagedTemplate:
       type: object
@@ -2794,6 +2814,7 @@ components:
         template-id: {type: string}
         script: {type: string}
         vars: {type: object, additionalProperties: true}
+        overrides: {type: array, items: {$ref: '#/components/schemas/Override'}}
         dbrps: {type: array, items: {$ref: '#/components/schemas/DbRp'}}
         enabled: {type: boolean}
 

@@ -88,7 +88,7 @@ async fn list_templates(app: AppState, params: Params) -> ApiResult {
 }
 
 fn names_secrets(params: &Params) -> bool {
-    params.fields().iter().any(|field| ["script", "vars"].contains(field))
+    params.fields().iter().any(|field| ["script", "vars", "overrides"].contains(field))
 }
 
 /// A list has all fields unless the request names some.
@@ -161,6 +161,7 @@ fn shown_to(caller: &Caller, mut task: Json) -> Json {
         task["vars"] = json!({});
         if let Some(fields) = task.as_object_mut() {
             fields.shift_remove("index");
+            fields.shift_remove("overrides");
         }
     }
     task

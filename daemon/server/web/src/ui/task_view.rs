@@ -1,5 +1,5 @@
-//! `/ui/task?id=…`: the graph of a task, beside its pending alerts, its last error, its vars and
-//! its script.
+//! `/ui/task?id=…`: the graph of a task, beside its pending alerts, its last error, its vars,
+//! its overrides and its script.
 
 use std::sync::LazyLock;
 
@@ -7,6 +7,7 @@ use app::explain::closed_filter;
 use app::status::alerts::ListedAlert;
 use axum::http::StatusCode;
 use client::alerts::AlertState;
+use client::overrides::Override;
 use client::task::{Arrivals, EventTime, Health, HealthState, Usage};
 use engine::{NodeError, NodeOutline};
 use maud::{Html, html};
@@ -17,7 +18,7 @@ use regex::Regex;
 use rules::inspect;
 use rules::inspect::alerts::LiveAlerts;
 use rules::inspect::overview::{InspectionRequest, TaskInspection};
-use serde_json::Value as Json;
+use serde_json::{Map, Value as Json};
 
 use super::explanation::{answer, ask, explanation_card};
 use super::filter::AlertFilter;
@@ -40,6 +41,9 @@ const MAX_PENDING: usize = 20;
 
 /// Vars shown.
 const MAX_VARS: usize = 50;
+
+/// Overrides shown. `kapacitor show` prints all of them.
+const MAX_OVERRIDES: usize = 100;
 
 /// The tokens of TICKscript that get a colour. The name of each group is its CSS class.
 static TOKENS: LazyLock<Regex> = LazyLock::new(|| {
@@ -171,16 +175,9 @@ async fn render(
                         p .meta { "In " b { (node.name) } " at " (moment(time)) }
                     }
                 }
-                @if !vars.is_empty() && shows_script {
-                    (card("Variables", &html! {
-                        dl #vars .pairs {
-                            @for (name, var) in vars.iter().take(MAX_VARS) {
-                                dt { code { (cut(name, NAME)) } } dd { code { (cut(&value(var), LINE)) } }
-                            }
-                        }
-                    }))
-                }
                 @if shows_script {
+                    (vars_card(vars))
+                    (overrides_card(&task.overrides))
                     (card("Script", &html! { pre { code { (highlight(&cut(&script, MAX_SCRIPT))) } } }))
                 } @else if viewer.is_anonymous() {
                     p .meta { a href={ "script?id=" (encoded_id) } { "Log in to see the script" } }
@@ -226,6 +223,34 @@ fn activity_card(health: &Health, usage: Usage) -> Html {
         }
     };
     card("Activity", &pairs)
+}
+
+fn vars_card(vars: &Map<String, Json>) -> Html {
+    let list = html! {
+        dl #vars .pairs {
+            @for (name, var) in vars.iter().take(MAX_VARS) {
+                dt { code { (cut(name, NAME)) } } dd { code { (cut(&value(var), LINE)) } }
+            }
+        }
+    };
+    html! { @if !vars.is_empty() { (card("Variables", &list)) } }
+}
+
+fn overrides_card(overrides: &[Override]) -> Html {
+    let more = overrides.len().saturating_sub(MAX_OVERRIDES);
+    let list = html! {
+        dl #overrides .pairs {
+            @for entry in overrides.iter().take(MAX_OVERRIDES) {
+                dt { code { (cut(&entry.to_string(), LINE)) } }
+                dd { code { (cut(&entry.describe_vars(), LINE)) } }
+            }
+        }
+        p .meta {
+            "The first match wins."
+            @if more > 0 { " " code { "kapacitor show" } " lists the other " (more) "." }
+        }
+    };
+    html! { @if !overrides.is_empty() { (card("Overrides", &list)) } }
 }
 
 fn arrivals_card(arrivals: &Arrivals) -> Html {

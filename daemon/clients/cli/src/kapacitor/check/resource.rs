@@ -49,7 +49,7 @@ impl Checker {
     fn check_task_resource(&mut self, task: &Resource) -> Result<(), String> {
         let known = self.resources.clone();
         let holder = task.script_holder(&known)?;
-        let Rule { script, vars, dbrps } = task.rule(holder);
+        let Rule { script, vars, overrides, dbrps } = task.rule(holder)?;
         let invalid = |error| task.spec_error(error);
         let in_script = |error: Diagnostic| match task.script() {
             Some(_) => task.script_error(&error),
@@ -68,6 +68,7 @@ impl Checker {
         let declared = compile::declared_vars(&script, &vars).map_err(in_script)?;
         let vars = compile::read_vars(&vars, &declared).map_err(invalid)?;
         script::check_task(&script, &vars, &dbrps).map_err(in_script)?;
+        script::check_overrides(&program, &script, &vars, &overrides).map_err(invalid)?;
         self.note_defects(&task.location(), &script, &vars, &dbrps);
         Ok(())
     }

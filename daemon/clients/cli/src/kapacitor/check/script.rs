@@ -3,6 +3,8 @@
 
 use std::collections::BTreeMap;
 
+use client::definition::InvalidDefinition;
+use client::overrides::Override;
 use model::Dbrp;
 use tick::ast::{ChainOp, ExprKind, Link, LinkTarget, Pos, Program, StatementKind};
 use tick::{Diagnostic, TaskType, Var};
@@ -51,6 +53,22 @@ pub(super) fn check_task(
         return Ok(());
     }
     Script::new("task", &program, plan, dbrps).map(drop).map_err(unplaced)
+}
+
+/// Checks the overrides of a task that has passed [`check_task`].
+pub(super) fn check_overrides(
+    program: &Program,
+    script: &str,
+    vars: &BTreeMap<String, Var>,
+    overrides: &[Override],
+) -> Result<(), InvalidDefinition> {
+    if overrides.is_empty() {
+        return Ok(());
+    }
+    let invalid = |message: String| InvalidDefinition::key("overrides", message);
+    let plain = compile::task(script, vars).map_err(|error| invalid(error.message))?;
+    let plan = compile::with_overrides(program, plain, vars, overrides)?;
+    plan.check_nodes().map_err(|error| invalid(error.to_string()))
 }
 
 /// Moves the error of a node to the property that its message names, as in

@@ -96,16 +96,19 @@ fn silence_file(silence: &Silence) -> String {
 /// Returns the name and the content of a task's file: the script, if that says everything, or else
 /// YAML.
 fn task_file(task: Task, templates: &[Template]) -> (String, String) {
-    let Task { id, mut template_id, mut script, vars, dbrps, status, .. } = task;
+    let Task { id, mut template_id, mut script, vars, overrides, dbrps, status, .. } = task;
     if templates.iter().any(|template| template.id == template_id && template.script == script) {
         script.clear();
-    } else if status == "enabled" && vars.is_empty() && dbrps.is_empty() {
+    } else if status == "enabled" && vars.is_empty() && overrides.is_empty() && dbrps.is_empty() {
         return (format!("{id}.tick"), script);
     } else {
         template_id.clear();
     }
     let vars: Json = vars.into_iter().map(|(name, var)| (name, readable(var))).collect();
-    let fields = json!({"template-id": template_id, "status": status, "dbrps": dbrps, "vars": vars, "script": script});
+    let fields = json!({
+        "template-id": template_id, "status": status, "dbrps": dbrps, "vars": vars,
+        "overrides": client::overrides::to_plain(&overrides), "script": script,
+    });
     (format!("{id}.yaml"), yaml(fields))
 }
 

@@ -5,7 +5,7 @@ use serde_json::{Value as Json, json};
 
 use super::suite::{Alert, File, PlannedSilence, Suite, Test};
 use crate::schemas::{
-    Key, any_case, compare, duration, field_names, list, map, object, or_null, string,
+    Key, any_case, compare, duration, field_names, list, map, object, or_null, overrides, string,
     string_or_list, vars,
 };
 
@@ -43,6 +43,7 @@ fn suite() -> Json {
             "Values for the script's vars, such as `{crit: 95, window: 5m}`. Write lambdas as \
              strings.",
         ),
+        Key::nullable("overrides", overrides(), "Overrides to use instead of the task's own."),
         Key::nullable("sideload", sideload(), "The files that `sideload` reads, by path."),
         Key::nullable(
             "handlers",
@@ -73,6 +74,7 @@ fn test() -> Json {
     let keys = vec![
         Key::new("name", scalar(), "A description of the test."),
         Key::nullable("vars", vars(), "Values that override the file-level vars."),
+        Key::nullable("overrides", overrides(), "Overrides to use instead of the file's."),
         Key::nullable("sideload", sideload(), "Additional files that `sideload` reads, by path."),
         Key::new(
             "points",

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use alert::HandlerSpec;
+use client::apply::Rule;
 use client::definition::InvalidDefinition;
 use engine::{Filter, Inhibitors, Plan, Settings, Sideloads};
 use model::{Dbrp, Str, Time};
@@ -13,7 +14,6 @@ use tick::ast::{ExprKind, LinkTarget, Program, StatementKind};
 use tick::{Diagnostic, TaskType, Value, Var};
 
 use super::sideload::SideloadFiles;
-use super::suite::Vars;
 use crate::kapacitor::compile::{self, unplaced};
 
 /// A task that can be started many times.
@@ -23,14 +23,10 @@ pub(in crate::kapacitor) struct Script {
 }
 
 impl Script {
-    /// Plans a script. The error describes a problem in the script or its vars. `places` are the
-    /// databases and retention policies to use if the script declares none.
-    pub(super) fn plan(
-        task: &str,
-        text: &str,
-        vars: &Vars,
-        places: &[Dbrp],
-    ) -> Result<Self, Diagnostic> {
+    /// Plans a script. The error describes a problem in the script, its vars or its overrides.
+    /// The rule's databases are used if the script declares none.
+    pub(super) fn plan(task: &str, rule: &Rule) -> Result<Self, Diagnostic> {
+        let Rule { script: text, vars, overrides, dbrps: places } = rule;
         let program = tick::parse(text)?;
         if let Some(udf) = program.udfs().first() {
             let text = format!("@{udf}() is a user-defined function, which tests cannot run");
@@ -40,7 +36,9 @@ impl Script {
         compile::check_var_names(&program, vars).map_err(invalid)?;
         let given =
             compile::read_vars(vars, &compile::declared_vars(text, vars)?).map_err(invalid)?;
-        Self::new(task, &program, compile::task(text, &given)?, places).map_err(unplaced)
+        let plain = compile::task(text, &given)?;
+        let plan = compile::with_overrides(&program, plain, &given, overrides).map_err(invalid)?;
+        Self::new(task, &program, plan, places).map_err(unplaced)
     }
 
     /// Invents the configuration that a plan needs. Fails if the task cannot start even with that.
@@ -172,7 +170,8 @@ mod tests {
     use super::*;
 
     fn plan(script: &str, vars: &str) -> Result<Script, String> {
-        Script::plan("t", script, &serde_yaml::from_str(vars).expect(vars), &[])
+        let vars = serde_yaml::from_str(vars).expect(vars);
+        Script::plan("t", &Rule { script: script.to_owned(), vars, ..Rule::default() })
             .map_err(|e| e.message)
     }
 

@@ -79,7 +79,7 @@ impl Subject {
         let holder = resource.script_holder(&known)?;
         Ok(Self {
             id: resource.name().to_owned(),
-            rule: resource.rule(holder),
+            rule: resource.rule(holder)?,
             name,
             template: Some(holder.path().to_owned()),
             holder: Some(holder.clone()),
@@ -104,7 +104,8 @@ impl Subject {
         let text = file::read(&name)?;
         let invalid = |error| error_excerpt::headline(&name, &error_position::locate(&text, error));
         let task = folder::parse_task(path, &text).map_err(invalid)?;
-        let mut rule = Rule { script: task.script, vars: task.vars, dbrps: task.dbrps };
+        let overrides = task.overrides.unwrap_or_default();
+        let mut rule = Rule { script: task.script, vars: task.vars, overrides, dbrps: task.dbrps };
         let mut template = None;
         if !task.template_id.is_empty()
             && let Some(root) = root
@@ -117,8 +118,8 @@ impl Subject {
     }
 
     pub(super) fn plan(&self) -> Result<Script, String> {
-        let Rule { script, vars, dbrps } = &self.rule;
-        Script::plan(&self.id, script, vars, dbrps).map_err(|error| {
+        let script = &self.rule.script;
+        Script::plan(&self.id, &self.rule).map_err(|error| {
             let has_line = error.line > 0;
             if has_line && let Some(holder) = &self.holder {
                 return holder.script_error(&error);

@@ -8,6 +8,7 @@ use std::path::PathBuf;
 
 use alert::Level;
 use client::SyntaxError;
+use client::overrides::{self, Override};
 use client::yaml::{self, Limit};
 use model::{Dbrp, Duration, Time, nearest};
 use notify::{Matchers, Selector, Silence};
@@ -37,6 +38,9 @@ pub(super) struct Suite {
     /// Values for the `var`s of the script.
     #[serde(default)]
     pub(super) vars: Vars,
+    /// These replace the overrides of the task.
+    #[serde(default, deserialize_with = "read_overrides")]
+    pub(super) overrides: Option<Vec<Override>>,
     /// The files that `sideload` nodes read.
     #[serde(default)]
     pub(super) sideload: SideloadFiles,
@@ -60,6 +64,9 @@ pub(super) struct Test {
     /// These override the vars of the file.
     #[serde(default)]
     pub(super) vars: Vars,
+    /// These replace the overrides of the file.
+    #[serde(default, deserialize_with = "read_overrides")]
+    pub(super) overrides: Option<Vec<Override>>,
     /// These replace the files of the same path in [`Suite::sideload`].
     #[serde(default)]
     pub(super) sideload: SideloadFiles,
@@ -354,6 +361,13 @@ fn read_time<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Time>,
     };
     let read = |text: &str| text.parse::<Time>().map_err(|_| wrong(text));
     deserializer.deserialize_any(Word(read)).map(Some)
+}
+
+fn read_overrides<'de, D: Deserializer<'de>>(
+    deserializer: D,
+) -> Result<Option<Vec<Override>>, D::Error> {
+    let list = Option::<serde_json::Value>::deserialize(deserializer)?;
+    list.as_ref().map(overrides::from_json).transpose().map_err(de::Error::custom)
 }
 
 fn read_dbrp<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Dbrp>, D::Error> {

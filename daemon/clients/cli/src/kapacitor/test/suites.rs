@@ -1,5 +1,5 @@
 //! Finds test files and runs them. A script is planned once for all tests that give it the same
-//! vars.
+//! vars and overrides.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 
 use alert::HandlerSpec;
 use client::folder::{HANDLERS, SILENCES, is_test, parse_silence, takes, walk};
+use client::overrides::Override;
 use client::yaml::{self, Limit};
 use client::{document, text_file};
 use notify::Silence;
@@ -182,16 +183,24 @@ impl Suites {
         let mut vars = suite.vars.clone();
         vars.extend(test.vars.clone());
         let Suite { script, task, dbrp, .. } = suite;
-        let key = (folder.to_owned(), format!("{script:?} {task:?} {dbrp:?} {vars:?}"));
+        let overrides = test.overrides.as_deref().or(suite.overrides.as_deref());
+        let key =
+            (folder.to_owned(), format!("{script:?} {task:?} {dbrp:?} {vars:?} {overrides:?}"));
         if let Some(known) = self.scripts.get(&key) {
             return known.clone();
         }
-        let planned = self.plan(suite, vars, folder).map(Arc::new);
+        let planned = self.plan(suite, vars, overrides, folder).map(Arc::new);
         self.scripts.insert(key, planned.clone());
         planned
     }
 
-    fn plan(&mut self, suite: &Suite, vars: Vars, folder: &Path) -> Result<Script, String> {
+    fn plan(
+        &mut self,
+        suite: &Suite,
+        vars: Vars,
+        overrides: Option<&[Override]>,
+        folder: &Path,
+    ) -> Result<Script, String> {
         let mut subject = match suite.origin() {
             Origin::File(path) => {
                 self.read.insert(folder.join(path));
@@ -210,6 +219,9 @@ impl Suites {
             subject.rule.dbrps = vec![dbrp.clone()];
         }
         subject.rule.vars.extend(vars);
+        if let Some(overrides) = overrides {
+            subject.rule.overrides = overrides.to_vec();
+        }
         subject.plan()
     }
 

@@ -87,7 +87,7 @@ const fn kind(name: &'static str, delay: Duration, find: Find) -> ProblemKind {
 }
 
 /// All kinds, the worst first.
-pub(super) const KINDS: [ProblemKind; 45] = [
+pub(super) const KINDS: [ProblemKind; 46] = [
     kind(RESTORED, Duration::ZERO, restored),
     kind(RECEIVER, RETRY, receivers),
     kind(MUTED, Duration::ZERO, super::routing::mutings),
@@ -108,6 +108,7 @@ pub(super) const KINDS: [ProblemKind; 45] = [
     kind(TASK_FAILS, Duration::ZERO, failing_tasks),
     kind("task-definition", Duration::ZERO, definitions),
     kind("task-missing", RESTART, missing_tasks),
+    kind("older-member", Duration::ZERO, super::members::older),
     kind("lost", Duration::ZERO, losses),
     kind("damaged", Duration::ZERO, super::storage::damaged_files),
     kind("invalid-lines", Duration::ZERO, invalid_lines),

@@ -1,5 +1,5 @@
-//! Problems with the members themselves: clones, those that are not ready, and too many on one
-//! node.
+//! Problems with the members themselves: clones, those that are not ready or too old for some tasks,
+//! and too many on one node.
 
 use std::collections::BTreeMap;
 
@@ -89,6 +89,19 @@ fn why_not_ready(
         Readiness::Joining => Some("none of its [cluster] seeds has added it yet"),
         Readiness::Syncing => Some("it is waiting for its first sync with another member"),
     }
+}
+
+pub(super) fn older(seen: &Observation<'_>) -> Vec<Symptom> {
+    let remedy = "upgrade that member or remove it; until then, it may use the default thresholds";
+    let found = seen.audit.unsupported.iter().map(|(member, tasks)| {
+        let name = format!("member {member}");
+        let text = format!(
+            "{name} runs an older release, which lacks features that these tasks use: {}",
+            tasks.join(", ")
+        );
+        symptom(name, text, remedy)
+    });
+    found.collect()
 }
 
 /// Members on the same node still reach each other when it loses its network, so they don't notice

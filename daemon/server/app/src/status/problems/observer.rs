@@ -15,6 +15,7 @@ use platform::config::check_protocols;
 use platform::system::{clock, fault_injection};
 use receiver::Action;
 use rpc::RegisterKey;
+use rules::deploy::older_members::OlderMembers;
 use rules::inspect;
 use rules::inspect::disagreements::Disagreement;
 use rules::inspect::findings::{Finding, missing_section};
@@ -88,6 +89,8 @@ pub(super) struct Audit {
     pub(super) disagreements: Vec<Disagreement>,
     /// Definitions that are in the load directory, and are shared, too.
     pub(super) two_sources: Vec<RegisterKey>,
+    /// The members of an older release, and the tasks whose features they lack.
+    pub(super) unsupported: Vec<(Str, Vec<String>)>,
     /// Contradictions between options, by the name of their InfluxDB.
     pub(super) options: Vec<(String, String)>,
     /// Databases whose points have stopped, and the time of the last ones.
@@ -474,7 +477,10 @@ impl Observer {
         let two_sources =
             if members.len() < 2 { Vec::new() } else { app.tasks.loaded_and_shared().await };
 
+        let older = OlderMembers::find(&app.tasks).await.certain();
+
         Ok(tokio::task::block_in_place(|| Audit {
+            unsupported: older.unsupported_tasks(&app.tasks),
             two_sources,
             tasks: findings.collect(),
             contradictions: find_contradictions(&specs, &silences),

@@ -87,7 +87,8 @@ fn running(key: u64, id: &str, script: &str) -> (TaskKey, Arc<TaskQueue>, Runnin
     let options = BTreeMap::new();
     let function = engine::Function { wants, provides, options };
     let functions = engine::Functions::from([("f".into(), Ok(function))]);
-    let plan = script::check(script, &serde_json::Map::new(), &functions).expect("a script").plan;
+    let plan =
+        script::check(script, &serde_json::Map::new(), &[], &functions).expect("a script").plan;
     let settings = Settings::new(id.into(), Vec::new());
     let key = TaskKey(key);
     let queue = Arc::<TaskQueue>::default();

@@ -110,6 +110,7 @@ impl FolderPlan<'_> {
             (task.status == TaskStatus::Enabled).then(|| Rule {
                 script: task.script.clone(),
                 vars: task.vars.clone(),
+                overrides: task.overrides.clone(),
                 dbrps: task.dbrps.to_vec(),
             })
         };

@@ -25,6 +25,10 @@ pub(super) fn task(task: &TaskDefinition) -> String {
         let comment = if description.is_empty() { "" } else { " // " };
         format!("var {name}: {}{comment}{description}\n", value(var))
     }));
+    let overrides = task.overrides.iter();
+    text.extend(
+        overrides.map(|entry| format!("override {entry}: {{{}}}\n", entry.describe_vars())),
+    );
     if task.template_id.is_empty() { text + &task.script } else { text }
 }
 

@@ -71,6 +71,7 @@ impl Plan<'_> {
 
     /// Adds a template that has been validated.
     pub(crate) fn put_template(&mut self, template: TaskTemplate) -> TaskResult {
+        self.older.check_template(self.tasks, &template)?;
         self.push(Edit::PutTemplate(template.clone()))?;
         self.templates.insert(template.id.clone(), Some(template));
         Ok(())
@@ -136,7 +137,9 @@ impl Plan<'_> {
         check_id("task", &request.id)?;
         let script = self.script_of(&request.template_id, &request.script)?;
         let vars = script::normalize_vars(&script, &request.vars, &self.tasks.functions())?;
-        let checked = script::check(&script, &vars, &self.tasks.functions())?;
+        let overrides = request.overrides.unwrap_or_default();
+        let overrides = script::normalize_overrides(&script, &overrides, &self.tasks.functions())?;
+        let checked = script::check(&script, &vars, &overrides, &self.tasks.functions())?;
         let mut owner = self.source.owner(old_owner);
         if let Owner::Operator(management) = &mut owner
             && checked.plan.influxdbs().next().is_none()
@@ -163,6 +166,7 @@ impl Plan<'_> {
             privileged: right.is_full,
             owner,
             later_fields: BTreeMap::new(),
+            overrides,
         };
         Ok((task, checked))
     }
@@ -189,7 +193,7 @@ impl Plan<'_> {
         // As in Kapacitor 1.8, the API accepts a disabled task whose vars do not fit. The task then
         // shows the error, and does not start until it is redefined.
         let may_be_invalid = self.source == Source::Api && old.status == TaskStatus::Disabled;
-        if let Ok(checked) = self.tasks.check_script(&new) {
+        if let Ok(checked) = self.tasks.check_without_overrides(&new) {
             checked.permit(&right)?;
         }
         if !may_be_invalid {
@@ -215,7 +219,7 @@ impl Plan<'_> {
         let program = tick::parse(&task.script).map_err(script::invalid)?;
         let values = vars::from_json(&task.vars).unwrap_or_default();
         program.check_time_operands(&values).map_err(script::invalid)?;
-        self.tasks.check_script(task)?.plan.check_new_handlers().map_err(script::invalid)
+        self.tasks.check_without_overrides(task)?.plan.check_new_handlers().map_err(script::invalid)
     }
 
     /// Adds a task that has been validated, as the successor of the task `old_id`.
@@ -226,6 +230,7 @@ impl Plan<'_> {
         restart: Restart,
     ) -> TaskResult {
         let current = self.tasks.task(old_id);
+        self.older.check_task(self.tasks, current.as_ref().map(|(old, _)| old), &new)?;
         if let Some((old, _)) = &current {
             new.succeed(old);
         }

@@ -148,7 +148,7 @@ fn task_json(
         // Its vars may not fit its template any more.
         wants(fields, "error").then(|| Some(tasks.check_script(&task).err()?.to_string())).flatten()
     };
-    Some(json!({
+    let mut json = json!({
         "link": Link::to(format_args!("/tasks/{id}")),
         "id": id,
         "template-id": task.template_id,
@@ -166,7 +166,11 @@ fn task_json(
         "modified-by": task.modified_by,
         // Go's zero time.
         "last-enabled": task.last_enabled.map_or("0001-01-01T00:00:00Z".into(), |time| time.to_string()),
-    }))
+    });
+    if fields.contains(&"overrides") || (fields.is_empty() && !task.overrides.is_empty()) {
+        json["overrides"] = json!(task.overrides);
+    }
+    Some(json)
 }
 
 pub(super) fn template_json(

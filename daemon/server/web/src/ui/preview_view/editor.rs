@@ -1,13 +1,16 @@
-//! The form of a preview: the time range, the vars and the script.
+//! The form of a preview: the time range, the vars, the overrides and the script.
 
 use std::collections::BTreeMap;
 
+use client::overrides::{self, OVERRIDES, Override};
+use client::yaml::{self, Limit};
 use dataplane::definition::TaskDefinition;
 use maud::{Html, html};
 use model::Duration;
 use platform::access::auth::exec_permission::ExecRight;
 use rules::preview::draft::{self, Draft, Mistake, Place};
 use rules::tasks::Tasks;
+use serde_json::Value as Json;
 use tick::Var;
 
 use super::vars;
@@ -46,6 +49,8 @@ pub(super) struct Editor {
     declared: Vec<(String, Var)>,
     /// The texts of the fields that are not empty, by the name of the var.
     texts: BTreeMap<String, String>,
+    /// The list of overrides, as YAML.
+    overrides: String,
 }
 
 impl Editor {
@@ -59,6 +64,7 @@ impl Editor {
             script: script.to_owned(),
             declared: draft::declared_vars(&tasks.runner, script).unwrap_or_default(),
             texts: stored.map(|(name, var)| (name.clone(), vars::text(var))).collect(),
+            overrides: task.map_or_default(|task| overrides_text(&task.overrides)),
         }
     }
 
@@ -80,6 +86,9 @@ impl Editor {
             Some((field.strip_prefix(VAR_PREFIX)?.to_owned(), with_line_feeds(text)))
         });
         let before = std::mem::replace(&mut self.texts, texts.collect());
+        if let Some((_, text)) = fields.pairs().find(|(field, _)| *field == OVERRIDES) {
+            self.overrides = with_line_feeds(text);
+        }
         let range = RANGES.iter().find(|(since, ..)| *since == fields.get("since"));
         let (_, _, length) = range.ok_or_else(|| Mistake::general("select a time range"))?;
         self.length = *length;
@@ -100,9 +109,10 @@ impl Editor {
         }
 
         let script = self.script.clone();
+        let overrides = &read_overrides(&self.overrides)?;
         match task {
-            Some(task) => draft::build(&tasks.runner, task, script, values, right),
-            None => draft::build_new(&tasks.runner, &self.new_id, script, values, right),
+            Some(task) => draft::build(&tasks.runner, task, script, values, overrides, right),
+            None => draft::build_new(&tasks.runner, &self.new_id, script, values, overrides, right),
         }
     }
 
@@ -143,6 +153,13 @@ impl Editor {
                     div #variables {
                         h2 { "Variables " span .meta { "Leave a field empty to use the script's default." } }
                         @for (name, declared) in &self.declared { (self.field(name, declared, mistake)) }
+                    }
+                }
+                @if !self.declared.is_empty() || !self.overrides.is_empty() {
+                    div #of-overrides .variable {
+                        label for=(OVERRIDES) { "Overrides" }
+                        textarea id=(OVERRIDES) name=(OVERRIDES) rows=(self.overrides.lines().count().clamp(2, 10))
+                            placeholder="- match: [host=db*]\n  vars: {crit: 98}" { "\n" (self.overrides) }
                     }
                 }
                 div #source {
@@ -203,6 +220,21 @@ impl Editor {
                 p #mistake .notice .critical { b { "Line " (line) ": " } (cut(text, PARAGRAPH)) }
             }
         }
+    }
+}
+
+fn overrides_text(stored: &[Override]) -> String {
+    if stored.is_empty() {
+        return String::new();
+    }
+    serde_yaml::to_string(&overrides::to_plain(stored)).expect("any JSON is valid YAML")
+}
+
+fn read_overrides(text: &str) -> Result<Vec<Override>, Mistake> {
+    match yaml::parse(text, Limit::Definition) {
+        Ok(Json::Null) => Ok(Vec::new()),
+        Ok(list) => overrides::from_json(&list).map_err(Mistake::general),
+        Err(error) => Err(Mistake::general(format!("the overrides aren't valid YAML: {error}"))),
     }
 }
 

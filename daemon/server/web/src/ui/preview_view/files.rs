@@ -1,11 +1,10 @@
 //! The text that puts a draft into Git: files for `kapacitor apply`, or parts of resources.
 
+use client::{overrides, vars};
 use dataplane::definition::{TaskDefinition, TaskStatus, script};
 use maud::{Html, html};
 use model::Dbrp;
 use serde_json::{Map, Value as Json, json};
-
-use super::vars;
 
 struct File {
     name: String,
@@ -24,7 +23,8 @@ fn changed_files(current: Option<&TaskDefinition>, draft: &TaskDefinition) -> Ve
     if has_new_script && has_template {
         files.push(template_file(draft));
     }
-    if draft.vars != current.vars || (has_new_script && !has_template) {
+    let has_new_values = draft.vars != current.vars || draft.overrides != current.overrides;
+    if has_new_values || (has_new_script && !has_template) {
         files.push(task_file(draft));
     }
     files
@@ -77,6 +77,9 @@ fn task_file(task: &TaskDefinition) -> File {
     if is_resource || !task.vars.is_empty() {
         let plain = task.vars.iter().map(|(name, var)| (name.clone(), vars::plain(var)));
         fields.insert("vars".into(), plain.collect());
+    }
+    if !task.overrides.is_empty() {
+        fields.insert("overrides".into(), overrides::to_plain(&task.overrides));
     }
     let advice = "Replace the task's file with this one.";
     if fields.is_empty() {

@@ -2,26 +2,14 @@
 
 use client::vars;
 use client::yaml::{self, Limit};
-use model::Duration;
 use serde_json::{Map, Value as Json};
 use tick::{Var, VarType};
 
 /// An empty field stands for the default, so the empty string is written like this.
 const EMPTY: &str = "''";
 
-pub(super) fn plain(stored: &Json) -> Json {
-    match (stored["type"].as_str(), &stored["value"]) {
-        (Some("duration"), Json::Number(nanos)) => {
-            Duration(nanos.as_i64().unwrap_or(0)).to_string().into()
-        }
-        (Some("star"), _) => "*".into(),
-        (_, Json::Array(items)) => items.iter().map(plain).collect(),
-        (_, other) => other.clone(),
-    }
-}
-
 pub(super) fn text(stored: &Json) -> String {
-    match plain(stored) {
+    match vars::plain(stored) {
         Json::String(text) if text.is_empty() => EMPTY.to_owned(),
         Json::String(text) => text,
         other => other.to_string(),
