@@ -43,8 +43,10 @@ impl Positions {
     /// True if the last event that is done is this change, as another member has found it.
     pub(crate) fn has_same_change(&self, queue: QueueId, event: &Event) -> bool {
         event.same_change_from.is_some_and(|from| {
+            let time = self.position(queue).time;
             self.level(queue) == Some(event.body.level)
-                && (from..event.body.position.time).contains(&self.position(queue).time)
+                && from <= time
+                && time != event.body.position.time
         })
     }
 

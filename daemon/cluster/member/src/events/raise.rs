@@ -8,7 +8,6 @@ use dedup::{Message, Offer, Offerer, QueueId, Resumption};
 use model::{MemberId, Str, Time};
 use notify::{DeliveryRecord, DeliveryState, Route, Unpublished, Verdict};
 
-use super::delivery_order::DATA_LAG;
 use super::state_index::row_key;
 use super::{Effect, Events};
 use crate::output::{Output, Severity};
@@ -126,17 +125,22 @@ impl Events {
         }
     }
 
-    /// The earliest time at which another member may have found this change of a count. One that is
-    /// short of CPU starts its task late, or misses counts.
+    /// The earliest time at which another member may have found this change of a count. Its clock
+    /// may differ, or this member may have missed any number of counts.
     fn same_change_from(&self, event: &Event) -> Option<Time> {
-        let interval = event.body.count_interval.filter(|_| !self.order.is_only_sender())?;
-        // With `noRecoveries`, the state doesn't show a recovery between two such changes.
-        let lag = if event.body.data.recoverable { DATA_LAG.as_nanos() as i64 } else { 0 };
-        let earliest = event.body.position.time.minus(interval.max(model::Duration(lag)));
+        let Body { level, position, count_interval, .. } = *event.body;
+        let interval = count_interval.filter(|_| !self.order.is_only_sender())?;
         let state = self.states.last_event(&event.topic, event.body.key());
-        let last_change = state.and_then(|state| state.level_since);
         let stored = self.states.position(&event.topic, event.body.key());
-        Some(earliest.max(last_change.unwrap_or(stored.time)))
+        let last_change = state.as_ref().and_then(|state| state.level_since).unwrap_or(stored.time);
+
+        // If another member has sent this level for the same count as a change to another level,
+        // the receiver may have either.
+        let has_other_level = state.is_some_and(|state| state.body.level != level);
+        let from = last_change.plus(model::Duration(has_other_level.into()));
+        // With `noRecoveries`, the state doesn't show a recovery between two such changes.
+        let is_recoverable = event.body.data.recoverable;
+        Some(if is_recoverable { from } else { from.max(position.time.minus(interval)) })
     }
 
     /// The position at which another member has raised this change of level, one count earlier.

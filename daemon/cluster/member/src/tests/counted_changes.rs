@@ -64,6 +64,10 @@ fn a_change_that_a_member_finds_one_interval_later_is_sent_once() {
 #[test]
 fn a_change_that_a_slow_member_finds_several_intervals_later_is_sent_once() {
     check(&[&[(&[0], Critical)], &[], &[(&[1], Critical)], &[(&[2], Critical)]], &[Critical]);
+    let mut counts: [&[(&[usize], Level)]; 10] = [&[]; 10];
+    counts[0] = &[(&[0], Critical)];
+    counts[9] = &[(&[1, 2], Critical)];
+    check(&counts, &[Critical]);
 }
 
 #[test]

@@ -70,11 +70,13 @@ fn lost(observed: &Observed, name: &EventName, event: &ObservedEvent) -> Option<
 }
 
 /// True if the data gives no reason for an event, and the receiver already has its level. Its
-/// arrival would count as a duplicate, so its absence is no loss.
+/// arrival would count as a duplicate, so its absence is no loss. For a `deadman`, the data doesn't
+/// determine events but levels, which `deadman.rs` checks.
 fn is_no_news(observed: &Observed, name: &EventName, handler: &Str, stored: Duration) -> bool {
     let arrivals = observed.events_with_id(name).flat_map(|(other, event)| {
         event.arrivals.get(handler).into_iter().flatten().map(|(at, _)| (*at, other.level))
     });
     let last = arrivals.filter(|(at, _)| *at <= stored).max();
-    !observed.is_expected(name) && last.is_some_and(|(_, level)| level == name.level)
+    (name.is_deadman() || !observed.is_expected(name))
+        && last.is_some_and(|(_, level)| level == name.level)
 }
