@@ -18,7 +18,9 @@ use crate::probe::Known;
 use crate::{Findings, Probe};
 
 /// A point that InfluxDB has stored reaches a healthy subscription within this time.
-const IN_TRANSIT: Duration = Duration::from_millis(300);
+const IN_TRANSIT: Duration = Duration::from_millis(900);
+/// How often to look whether the points that a probe has found have arrived.
+const CHECK_INTERVAL: Duration = Duration::from_millis(300);
 /// The pause after a probe is this many times as long as its queries took, which spares a large
 /// InfluxDB.
 const PAUSE_FACTOR: u32 = 10;
@@ -138,7 +140,8 @@ impl Sources {
         }
 
         let deadline = now + if way == WriteKind::Subscription { IN_TRANSIT } else { IN_BUFFER };
-        let confirmation = Confirmation { missing, next_check: now + IN_TRANSIT, deadline, pause };
+        let confirmation =
+            Confirmation { missing, next_check: now + CHECK_INTERVAL, deadline, pause };
         self.set_probing(dbrp, Probing::Confirming(confirmation));
     }
 
@@ -149,7 +152,7 @@ impl Sources {
         if now < confirmation.next_check {
             return;
         }
-        confirmation.next_check = now + IN_TRANSIT;
+        confirmation.next_check = now + CHECK_INTERVAL;
         let pause = confirmation.pause;
 
         let has_arrived = |(name, time): &(Option<Str>, Time)| {
