@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use engine::{
     Answer, MAX_VALUE_AGE, READ_OVERLAP, Seen, Sending, SeriesKey, SnapshotOrigin, Task, Token,
-    World,
+    USUAL_AGE, World,
 };
 use model::{Duration, Point, Str, Time};
 use rustc_hash::{FxHashMap, FxHashSet};
@@ -469,7 +469,8 @@ impl CatchUp {
                 |next: &&Lacking| next.is_live == is_live && next.arrival < time.plus(SAME_MOMENT);
             let run = self.points.iter().rev().take(limit).take_while(is_next);
             let run: Vec<_> = run.map(|next| next.point.clone()).collect();
-            let done = self.task(state).handle_points(clock, &run, world);
+            let arrival = time..clock.min(time.plus(USUAL_AGE));
+            let done = self.task(state).handle_stored(clock, arrival, &run, world);
 
             // The task must skip these points if they also come live.
             for Lacking { point, series, .. } in self.points.drain(self.points.len() - done..).rev()

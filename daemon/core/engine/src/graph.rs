@@ -11,6 +11,7 @@ mod silence;
 mod tracing;
 
 use std::collections::VecDeque;
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration as Elapsed;
 
@@ -128,8 +129,8 @@ pub(crate) struct Context {
     pub(crate) sending: Sending,
     /// The marks of the current message.
     pub(crate) marks: Marks,
-    /// When the current point should have arrived, if it was lost and has been recovered.
-    pub(crate) was_due: Option<Time>,
+    /// See [`Out::arrival`].
+    pub(crate) arrival: Option<Range<Time>>,
     /// The stamp of the written point that is running through the task, if the task has stages.
     written: Option<Stamp>,
     /// Time spent in the children of the node that is being measured.

@@ -19,11 +19,11 @@ mod last_values;
 mod lookback;
 mod outage;
 mod outline;
-mod recovered;
 mod settings;
 mod shedding;
 mod snapshot;
 mod stats;
+mod stored;
 mod time_slice;
 mod unseen_names;
 

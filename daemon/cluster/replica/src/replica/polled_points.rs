@@ -95,15 +95,19 @@ impl Replica {
         time < enabled.minus(USUAL_AGE) && self.state.task.outage().is_some_and(is_recovering)
     }
 
-    /// Handles the next points of a polled write, or the timer before them.
+    /// Handles the next points of a polled write, or the timer before them. They were `found` at
+    /// that time.
     pub(super) fn take_polled(
         &mut self,
         polled: Polled,
+        found: Instant,
         now: Now,
         limit: usize,
         world: &dyn World,
     ) {
         let mut end = Time(i64::MAX);
+        // The times of other points don't tell when they came, as their clock may be wrong.
+        let mut is_timely = false;
         if polled == Polled::Current
             && let Some(first) = self.inbox.rest().first()
         {
@@ -115,7 +119,9 @@ impl Replica {
                 self.fire_timer(due, now, world);
                 return;
             }
-            end = due.min(self.clock.wall.plus(SAME_MOMENT));
+            let timely_from = self.clock.wall.minus(USUAL_AGE);
+            is_timely = timely_from <= arrival;
+            end = due.min(if is_timely { self.clock.wall.plus(SAME_MOMENT) } else { timely_from });
         }
 
         let rest = self.inbox.rest();
@@ -139,7 +145,8 @@ impl Replica {
         let clock = self.clock.wall;
         let has_pushes = self.polls.is_none_or(|polls| polls.has_pushes);
         let task = &mut self.state.task;
-        let done = if new.is_empty() { 0 } else { task.handle_points(clock, &new, world) };
+        let arrival = clock..if is_timely { clock } else { found.with_wall(now).wall };
+        let done = if new.is_empty() { 0 } else { task.handle_stored(clock, arrival, &new, world) };
         for point in &new[..done] {
             task.seen.add_polled(SeriesKey::from_point(point), point.time, clock, has_pushes);
         }

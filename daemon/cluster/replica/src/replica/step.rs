@@ -233,7 +233,7 @@ impl Replica {
         }
 
         if let Some(polled) = write.polled {
-            self.take_polled(polled, now, limit, world);
+            self.take_polled(polled, write.arrived, now, limit, world);
             return true;
         }
         if self.push_awaits_poll(now) {

@@ -239,9 +239,13 @@ impl Measurement {
         points.splice(..0, backlogs);
 
         // A point that is only just ahead waits for the next poll, and then counts at its own time.
+        // That would leave a hole after a point that didn't wait.
         let far_ahead = points.iter().filter(|point| point.time >= now.plus(POLL_INTERVAL));
         let fast: FxHashSet<_> = far_ahead.map(|point| SeriesKey::from_point(point)).collect();
-        points.retain(|point| point.time < now || fast.contains(&SeriesKey::from_point(point)));
+        points.retain(|point| {
+            let key = || SeriesKey::from_point(point);
+            point.time < now || fast.contains(&key()) || self.series[&key()].is_ahead()
+        });
         Ok(points)
     }
 

@@ -2,6 +2,7 @@
 //! the clock and the topics.
 
 use std::fmt;
+use std::ops::Range;
 use std::time::Duration as Elapsed;
 
 use alert::Position;
@@ -229,9 +230,9 @@ impl Out<'_> {
         self.context.limited == Some(Limited::Copy)
     }
 
-    /// True if the current point was recovered, and should have arrived before this time.
-    pub(crate) fn was_due_before(&self, time: Time) -> bool {
-        self.context.was_due.is_some_and(|due| due < time)
+    /// The span in which the current point reached InfluxDB, if it was read from there.
+    pub(crate) fn arrival(&self) -> Option<&Range<Time>> {
+        self.context.arrival.as_ref()
     }
 
     /// The input on which the current message arrived. Valid only until the node emits something,

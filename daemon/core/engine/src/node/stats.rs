@@ -8,9 +8,12 @@
 //!
 //! Points count when they arrive, except for those of an import, which would revive a dead host.
 
+mod count;
+
 use model::{Batch, BatchPoint, Duration, Group, Time, Value};
 use tick::{ArgType, Signature};
 
+use self::count::Count;
 use super::{
     Edge, NodeDefinition, NodeKind, Placement, Property, Provides, RunningNode, StartContext,
     ensure,
@@ -21,7 +24,6 @@ use crate::group::Groups;
 use crate::message::GroupedPoint;
 use crate::order::Lag;
 use crate::plan::Lookback;
-use crate::snapshot::codec::codec;
 use crate::snapshot::{Resumption, saves};
 use crate::task::{DropReason, GroupState, StateVisitor};
 
@@ -96,36 +98,10 @@ struct StatsNode {
     counted_before: Option<u64>,
 }
 
-/// The points of a group so far.
-#[derive(Clone)]
-struct Count {
-    points: i64,
-    newest: Time,
-}
-
-codec!(Count { points, newest });
-
 fn report(group: &Group, emitted: i64, time: Time, out: &mut Out<'_>) {
     let fields = [("emitted".into(), Value::Int(emitted))].into_iter().collect();
     let count = BatchPoint { fields, tags: group.tags().clone(), time };
     out.point(&out.new_point(&"stats".into(), group, count));
-}
-
-impl StatsNode {
-    /// A copy shows that a writer is sending its buffer, so the newer points of the group may still
-    /// be in there. It counts only if the group would otherwise fall silent in this interval: it
-    /// must neither double a count, nor revive a group that is already silent.
-    fn count_copy(&mut self, group: &Group) {
-        let Some(next) = self.next else { return };
-        let Some(count) = self.groups.get_mut(group) else { return };
-        let start = next.minus(self.interval);
-        let previous_interval = start.minus(self.interval)..start;
-        if previous_interval.contains(&count.newest) {
-            count.points += 1;
-            // One is enough. More would inflate the count of a group that reports too rarely.
-            count.newest = start;
-        }
-    }
 }
 
 impl RunningNode for StatsNode {
@@ -133,6 +109,9 @@ impl RunningNode for StatsNode {
 
     fn resume(&mut self, resumption: &Resumption<'_>) {
         let Stats { interval, align } = self.definition;
+        if let Some(start) = self.next.map(|next| next.minus(self.interval)) {
+            self.groups.iter_mut().for_each(|(_, count)| count.resume(start, self.interval));
+        }
         if resumption.distorts(interval) {
             self.next = None;
         }
@@ -152,12 +131,7 @@ impl RunningNode for StatsNode {
 
     fn point(&mut self, point: &GroupedPoint, out: &mut Out<'_>) {
         if out.is_copy() {
-            self.count_copy(&point.group);
-            return;
-        }
-
-        // The last point of a host that has gone silent since must not revive it.
-        if self.next.is_some_and(|next| out.was_due_before(next.minus(self.interval))) {
+            self.groups.get_mut(&point.group).into_iter().for_each(Count::note_copy);
             return;
         }
 
@@ -165,7 +139,7 @@ impl RunningNode for StatsNode {
         if self.groups.get(&point.group).is_none() && out.is_forgotten(&point.group, time) {
             return;
         }
-        let count = self.groups.entry(&point.group, || Count { points: 0, newest: time });
+        let count = self.groups.entry(&point.group, || Count::new(time));
         if self.lateness.0 > 0 && out.plausible(count.newest).since(time) > IMPORT_AGE {
             let run = self.imports.entry(&point.group, || None);
             let lasting = Lag::extend(run, out.now(), time, self.lateness, Duration(0));
@@ -176,17 +150,20 @@ impl RunningNode for StatsNode {
             count.newest = time;
         }
         self.imports.remove(&point.group);
-        count.points += 1;
-        self.counted += 1;
         count.newest = out.plausible(count.newest).max(time);
+        let uncertain = out.arrival().zip(self.next.map(|next| next.minus(self.interval)..next));
+        if uncertain.is_none_or(|(arrival, interval)| count.admits(arrival, &interval)) {
+            count.add(1);
+            self.counted += 1;
+        }
     }
 
     fn batch(&mut self, batch: &Batch, out: &mut Out<'_>) {
         if self.groups.get(&batch.group).is_none() && out.is_forgotten(&batch.group, batch.tmax) {
             return;
         }
-        let count = self.groups.entry(&batch.group, || Count { points: 0, newest: batch.tmax });
-        count.points += batch.points.len() as i64;
+        let count = self.groups.entry(&batch.group, || Count::new(batch.tmax));
+        count.add(batch.points.len() as i64);
         self.counted += batch.points.len() as u64;
     }
 
@@ -244,7 +221,7 @@ impl RunningNode for StatsNode {
             report(&ungrouped, self.groups.iter().map(|(_, count)| count.points).sum(), time, out);
             out.delete_group(&ungrouped);
         }
-        self.groups.iter().for_each(|(group, count)| report(group, count.points, time, out));
+        self.groups.iter_mut().for_each(|(group, count)| report(group, count.close(), time, out));
     }
 
     fn suspects_silence(&self) -> bool {

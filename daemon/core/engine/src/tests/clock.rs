@@ -77,6 +77,14 @@ fn a_step_does_not_shorten_the_interval_of_a_deadman() {
 }
 
 #[test]
+fn a_count_that_spans_a_step_does_not_end_the_alert_of_a_deadman() {
+    // The step makes the count after second 40 last for 18 seconds, of which 17 are silent.
+    let mut bench = start("stream|from()|deadman(0.0, 10s).stateChangesOnly().topic('t')");
+    let seconds = (1..=80).map(|s| (if s < 43 { 0 } else { HOUR + 2 }, s < 20 || s == 41));
+    assert_eq!(play(&mut bench, seconds, "raise"), [30]);
+}
+
+#[test]
 fn a_deadman_waits_for_the_next_poll_after_the_clock_is_set_back() {
     // The point that is due in the 31st second was already counted in the 21st.
     let has_point = |second: i64| second % 10 == 1 && second != 31;

@@ -210,3 +210,18 @@ fn a_host_that_was_reported_just_before_a_crash_recovers_if_its_points_were_only
     lab.restart(&periodic);
     assert_eq!(lab.finish(), ["host=a 120 CRITICAL", "host=a 130 OK"]);
 }
+
+#[test]
+fn an_old_point_that_is_read_in_a_gap_does_not_revive_a_host() {
+    let mut lab = Lab::new("|deadman(0.0, 10s, lambda: \"host\" == 'a')");
+    lab.retired = 60;
+    lab.start(None);
+    lab.run_until(130);
+    let stored = lab.snapshot(SnapshotOrigin::Stop);
+    lab.replica = None;
+    let time = at(Instant::START + Duration::from_secs(115)).wall;
+    lab.store_lines(&format!("m,host=a v=1i {}", time.0));
+    lab.run_until(160);
+    lab.restart(&stored);
+    assert_eq!(lab.finish(), ["host=a 080 CRITICAL"]);
+}

@@ -100,3 +100,30 @@ fn a_pushed_point_does_not_wait_for_the_next_poll() {
     lab.poll_until(23, |_| true);
     assert_eq!(lab.sent, ["host=a 023 CRITICAL"]);
 }
+
+/// Runs a `deadman` of 10s. Polls are 5s apart and end 2s before its counts, and the host's clock
+/// is a minute slow.
+fn deadman_of_slow_host(writes: &[u64]) -> Vec<String> {
+    let mut lab = Lab::polling("|deadman(0.0, 10s)");
+    for second in 1..=90 {
+        lab.second = second;
+        if writes.contains(&second) {
+            let time = lab.now().wall.minus(model::Duration::from_secs(60));
+            lab.store_lines(&format!("m,host=a v=1i {}", time.0));
+        }
+        if second % 5 == 3 {
+            lab.poll(lab.now().into());
+        }
+    }
+    lab.sent
+}
+
+#[test]
+fn a_point_from_a_wrong_clock_may_have_arrived_at_any_time_since_the_previous_poll() {
+    // The poll in second 43 finds the only point between 40 and 50.
+    assert_eq!(deadman_of_slow_host(&[4, 15, 25, 35, 41, 55, 65, 75, 85]), [""; 0]);
+    assert_eq!(
+        deadman_of_slow_host(&[4, 15, 25, 61, 75, 85]),
+        ["host=a 040 CRITICAL", "host=a 070 OK"]
+    );
+}

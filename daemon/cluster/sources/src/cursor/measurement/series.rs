@@ -63,6 +63,11 @@ impl Series {
         self.times.count(&(self.known_from..Time(i64::MAX))) as usize
     }
 
+    /// True if the newest point was in the future when it was found.
+    pub(super) fn is_ahead(&self) -> bool {
+        self.reported.is_some_and(|(found, _)| found <= self.newest)
+    }
+
     pub(super) fn is_active(&self, now: Time) -> bool {
         now.since(self.active_at) <= ACTIVE
     }

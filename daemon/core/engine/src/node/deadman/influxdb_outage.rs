@@ -52,6 +52,8 @@ pub(super) struct OutageWatch {
     flowed: Option<Time>,
     /// The end of the last count that may span a step of the clock.
     stepped_until: Option<Time>,
+    /// The time of the first count after the last step.
+    first_after_step: Option<Time>,
     /// The time to which the clock was set back, if that was its last step.
     set_back_to: Option<Time>,
     /// The first count of zero that was ignored since one was evaluated.
@@ -88,6 +90,7 @@ impl OutageWatch {
             reported: None,
             flowed: None,
             stepped_until: None,
+            first_after_step: None,
             set_back_to: None,
             ignored_since: None,
             backlog_at: None,
@@ -106,7 +109,7 @@ impl OutageWatch {
             return false;
         }
 
-        let is_silent = fields.get("emitted").and_then(Value::as_float) == Some(0.0);
+        let is_silent = is_zero(count);
         if (is_silent || !self.fires_only_on_silence) && self.lacks_refused_points(count, out) {
             return false;
         }
@@ -145,7 +148,17 @@ impl OutageWatch {
 
     pub(super) fn clock_stepped(&mut self, step: ClockStep) {
         self.stepped_until = Some(step.now.plus(self.interval).plus(self.interval));
+        self.first_after_step = None;
         self.set_back_to = step.is_back().then_some(step.now);
+    }
+
+    /// True for a count that a step of the clock has made longer than the interval, if it would end
+    /// an alert. Its points may all be from before a silence.
+    pub(super) fn is_stretched(&mut self, count: &GroupedPoint) -> bool {
+        let time = count.point.time;
+        let spans_step =
+            Some(time) <= self.stepped_until && *self.first_after_step.get_or_insert(time) == time;
+        spans_step && self.fires_only_on_silence && !is_zero(count)
     }
 
     /// True if the group's host is up, but isn't allowed to write. The second interval covers the
@@ -221,6 +234,10 @@ impl OutageWatch {
         }
         flows
     }
+}
+
+fn is_zero(count: &GroupedPoint) -> bool {
+    count.point.fields.get("emitted").and_then(Value::as_float) == Some(0.0)
 }
 
 /// The value of [`OutageWatch::grace`].

@@ -93,6 +93,9 @@ impl DeadmanNode {
 
 impl RunningNode for DeadmanNode {
     fn point(&mut self, count: &GroupedPoint, out: &mut Out<'_>) {
+        if self.outage.is_stretched(count) {
+            return;
+        }
         if !self.outage.admits(count, &self.alert, out) {
             // Another member may have evaluated this count.
             self.alert.forget_level(&count.group);

@@ -1,5 +1,6 @@
-//! Points that were lost on their way to the task, and were found in InfluxDB later.
+//! Points that were read from InfluxDB, which doesn't record when they arrived.
 
+use std::ops::Range;
 use std::slice;
 use std::sync::Arc;
 
@@ -10,7 +11,21 @@ use super::{DropReason, DroppedSeries, Task, World};
 use crate::SeriesKey;
 
 impl Task {
-    /// Like [`Task::handle_points`], for points that should have arrived long ago. A `deadman`
+    /// Like [`Task::handle_points`], for points that reached InfluxDB at some time in `arrival`.
+    pub fn handle_stored(
+        &mut self,
+        now: Time,
+        arrival: Range<Time>,
+        points: &[Arc<Point>],
+        world: &dyn World,
+    ) -> usize {
+        self.graph.context.arrival = Some(arrival);
+        let done = self.handle_points(now, points, world);
+        self.graph.context.arrival = None;
+        done
+    }
+
+    /// Like [`Task::handle_points`], for points that were lost on their way to the task. A `deadman`
     /// counts each one only if the interval in which it was due is still open.
     pub fn handle_recovered(
         &mut self,
@@ -33,12 +48,13 @@ impl Task {
                 let dropped = DroppedSeries::new(DropReason::Stale, name, tags, *time, now);
                 self.graph.context.dropped.get_or_insert_default().count(dropped);
             } else {
-                self.graph.context.was_due = Some(point.time.minus(self.seen.skew(series)));
+                let due = point.time.minus(self.seen.skew(series));
+                self.graph.context.arrival = Some(due..due);
                 self.continue_write(now, slice::from_ref(point), world);
             }
             done += 1;
         }
-        self.graph.context.was_due = None;
+        self.graph.context.arrival = None;
         done
     }
 }
