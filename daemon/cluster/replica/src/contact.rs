@@ -44,6 +44,8 @@ struct PeerContact {
     open: Option<Instant>,
     /// The start of the last comparison, if it failed.
     failed: Option<Instant>,
+    /// Since when comparisons have been failing, or gossip has had the peer down.
+    lost: Option<Instant>,
     /// The end of the last comparison that succeeded, or of a stall right after it.
     answered: Option<Instant>,
     /// When the peer made its last page, by this member's clock, and the peer's uptime then.
@@ -61,6 +63,7 @@ impl PeerContact {
             read: None,
             open: None,
             failed: None,
+            lost: None,
             answered: None,
             made: None,
             rests_until: Instant::START,
@@ -137,6 +140,9 @@ impl Contact {
         self.peers.retain(|id, _| peers.iter().any(|peer| peer.member == *id));
         for callee in peers {
             if let Some(known) = self.peers.get_mut(&callee.member) {
+                if known.callee.is_up != callee.is_up {
+                    known.lost = (!callee.is_up).then(|| known.lost.unwrap_or(now));
+                }
                 known.callee = callee;
             } else {
                 self.peers.insert(callee.member, PeerContact::new(callee));
@@ -186,6 +192,7 @@ impl Contact {
         for peer in self.peers.values_mut() {
             peer.answered = peer.answers(ran).then_some(now);
             peer.failed = None;
+            peer.lost = None;
         }
     }
 
@@ -326,6 +333,7 @@ impl Contact {
         }
         if let Some(peer) = self.peers.get_mut(&id) {
             peer.failed = Some(began);
+            peer.lost.get_or_insert(began);
         }
         let tried_since = self.compared.max(self.resumed());
         if !self.is_in_contact() && (!self.is_any_up() || tried_since + NO_ANSWER <= now) {
@@ -355,6 +363,11 @@ impl Contact {
     /// True if the last comparison with that member failed.
     pub fn is_silent(&self, id: MemberId) -> bool {
         self.peers.get(&id).is_some_and(|peer| peer.failed.is_some())
+    }
+
+    /// The first time after this one at which a peer was lost that hasn't returned.
+    pub(crate) fn first_lost_after(&self, time: Instant) -> Option<Instant> {
+        self.peers.values().filter_map(|peer| peer.lost).filter(|lost| time < *lost).min()
     }
 
     /// True while no other member answers.

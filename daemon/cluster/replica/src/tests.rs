@@ -2,6 +2,7 @@
 //! faults.
 
 mod catch_up;
+mod isolation;
 mod late;
 mod outage_and_lag;
 mod reconnect;

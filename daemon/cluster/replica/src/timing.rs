@@ -22,6 +22,8 @@ pub const MAX_WAIT: Duration = Duration::from_secs(30);
 pub const RETENTION: Duration = Duration::from_mins(1);
 /// After a stall or an absence, the writes that were delayed arrive within this time.
 pub(crate) const ARRIVAL_TIME: Duration = Duration::from_millis(500);
+/// A member that is being isolated may get writes for this long after it has lost another one.
+pub(crate) const LAST_WRITES: Duration = Duration::from_secs(10);
 
 // Copying
 

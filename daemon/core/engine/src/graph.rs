@@ -129,6 +129,7 @@ pub(crate) struct Context {
     pub(crate) sending: Sending,
     /// The marks of the current message.
     pub(crate) marks: Marks,
+    pub(crate) isolation: Option<crate::Isolation>,
     /// See [`Out::arrival`].
     pub(crate) arrival: Option<Range<Time>>,
     /// The stamp of the written point that is running through the task, if the task has stages.

@@ -58,7 +58,7 @@ pub use last_seen::{READ_OVERLAP, Seen, SeriesKey, USUAL_AGE};
 pub use memory_budget::Budget;
 pub use node::Edge;
 pub use node::alert::{AlertOutline, HeldAlert, Hold, JudgedField, JudgedValues, TimerReset};
-pub use node::deadman::DeadmanTexts;
+pub use node::deadman::{DeadmanTexts, Isolation};
 pub use node::join::StalledInput;
 pub use node::query::{PastQueries, UserQuery};
 pub use order::DEFAULT_LATENESS;

@@ -384,7 +384,7 @@ impl Task {
     }
 
     /// True if a timer that is due at this time may report a new silence: a group has become idle,
-    /// or `stats` has counted fewer points than in its last interval.
+    /// or `stats` has counted fewer points than in its last interval, or none for one of its groups.
     pub fn suspects_silence(&self, time: Time) -> bool {
         let timer = self.graph.next_timer();
         timer.is_some_and(|timer| timer.due <= time && timer.basis == Basis::Silence)
@@ -392,7 +392,7 @@ impl Task {
     }
 
     /// True if a timer that is due at this time goes by when points have arrived. That is so for
-    /// every count of `stats`: its total does not show that a single group is missing.
+    /// every count of `stats`.
     pub fn judges_arrivals(&self, time: Time) -> bool {
         self.due_nodes(time).any(|slot| slot.node.judges_arrivals())
     }

@@ -36,6 +36,8 @@ impl Replica {
         self.trust = if self.fills_gaps() { log.trust(self.dbrps()) } else { Trust::FULL };
         self.check_polls(now, log);
         self.unwitnessed_stall = self.find_unwitnessed_stall(log);
+        let isolation = self.find_isolation(now, log);
+        self.state.task.set_isolation(isolation);
 
         self.inbox.sort(log);
         if let Some(overflow) = self.inbox.overflow
@@ -145,7 +147,7 @@ impl Replica {
     }
 
     /// False if no other member is known to have the same input.
-    fn is_compared(&self, log: &WriteLog) -> bool {
+    pub(super) fn is_compared(&self, log: &WriteLog) -> bool {
         let is_shared = !self.inbox.is_fed_locally() && log.is_shared(self.dbrps());
         log.contact.has_peers() && (self.compiled.is_batch() || is_shared)
     }

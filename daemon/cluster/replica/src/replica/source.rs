@@ -5,12 +5,12 @@
 
 use std::time::Duration;
 
-use engine::{Outage, TaskInput};
+use engine::{Isolation, Outage, TaskInput};
 use member::Now;
 
 use super::{Output, Replica};
-use crate::timing::{HEAD_START, MAX_WAIT, MAX_WAIT_FOR_WRITERS};
-use crate::{Gap, Instant};
+use crate::timing::{HEAD_START, LAST_WRITES, MAX_WAIT, MAX_WAIT_FOR_WRITERS};
+use crate::{Gap, Instant, WriteLog};
 
 /// What a member knows about the InfluxDBs behind the input of a task.
 #[derive(Clone, Debug, Default)]
@@ -52,6 +52,19 @@ impl Replica {
         {
             self.outputs.push_back(Output::Gap(Gap::too_old(since, earliest)));
         }
+    }
+
+    /// Returns `None` if InfluxDB can tell whether the writers are silent.
+    pub(super) fn find_isolation(&self, now: Instant, log: &WriteLog) -> Option<Isolation> {
+        if self.fills_gaps() || self.compiled.is_batch() || !self.is_compared(log) {
+            return None;
+        }
+        let last_write = self.dbrps().iter().filter_map(|dbrp| log.last_write(dbrp)).max()?;
+        let since = log.contact.first_lost_after(last_write - LAST_WRITES)?;
+        let delay = model::Duration(now.since(self.clock.into()).as_nanos() as i64);
+        let now = Now { elapsed: now.since(Instant::START), wall: self.clock.wall.plus(delay) };
+        let wall = |time: Instant| time.with_wall(now).wall;
+        Some(Isolation { last_write: wall(last_write), since: wall(since) })
     }
 
     /// True if polls have been failing, so that the task lacks points from before its clock.

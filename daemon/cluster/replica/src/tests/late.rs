@@ -35,6 +35,8 @@ fn a_pause_changes_no_result_and_only_a_long_one_needs_a_copy() {
 #[test]
 fn a_paused_member_raises_the_alerts_of_a_silence_during_its_pause() {
     let mut cluster = Cluster::start(3);
+    // If both began together, the others would take them for a partition.
+    cluster.run(SECOND);
     cluster.hosts[0].is_paused = true;
     cluster.run(7 * SECOND);
     cluster.pause(5);

@@ -390,6 +390,10 @@ impl Out<'_> {
         self.context.frontier.outage.as_deref().filter(|outage| outage.lasts_beyond(after)).cloned()
     }
 
+    pub(crate) fn isolation(&self) -> Option<crate::Isolation> {
+        self.context.isolation
+    }
+
     pub(crate) fn has_refused_points(&self, input: &TaskInput, tags: &Tags, since: Time) -> bool {
         self.world.has_refused_points(input, tags, since)
     }

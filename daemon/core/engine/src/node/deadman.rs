@@ -5,11 +5,13 @@
 //! that follow it apply to the alert. The last of these three nodes runs as a [`DeadmanNode`].
 
 mod influxdb_outage;
+mod isolation;
 mod run;
 
 use model::{Duration, Str};
 use tick::{ArgType, Lambda, Signature};
 
+pub use self::isolation::Isolation;
 pub(crate) use self::run::DeadmanNode;
 use super::alert::{self, Alert};
 use super::derivative::{self, Derivative};

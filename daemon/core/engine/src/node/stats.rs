@@ -96,6 +96,8 @@ struct StatsNode {
     /// The points of all groups since the last report, and in the interval before that.
     counted: u64,
     counted_before: Option<u64>,
+    /// The number of groups that had points in the last interval, and none since.
+    awaited: usize,
 }
 
 fn report(group: &Group, emitted: i64, time: Time, out: &mut Out<'_>) {
@@ -153,6 +155,7 @@ impl RunningNode for StatsNode {
         count.newest = out.plausible(count.newest).max(time);
         let uncertain = out.arrival().zip(self.next.map(|next| next.minus(self.interval)..next));
         if uncertain.is_none_or(|(arrival, interval)| count.admits(arrival, &interval)) {
+            self.awaited = self.awaited.saturating_sub(count.is_awaited().into());
             count.add(1);
             self.counted += 1;
         }
@@ -163,6 +166,9 @@ impl RunningNode for StatsNode {
             return;
         }
         let count = self.groups.entry(&batch.group, || Count::new(batch.tmax));
+        if !batch.points.is_empty() {
+            self.awaited = self.awaited.saturating_sub(count.is_awaited().into());
+        }
         count.add(batch.points.len() as i64);
         self.counted += batch.points.len() as u64;
     }
@@ -222,10 +228,12 @@ impl RunningNode for StatsNode {
             out.delete_group(&ungrouped);
         }
         self.groups.iter_mut().for_each(|(group, count)| report(group, count.close(), time, out));
+        self.awaited = self.groups.iter().filter(|(_, count)| count.is_awaited()).count();
     }
 
     fn suspects_silence(&self) -> bool {
-        self.next.is_some() && self.counted_before.is_none_or(|before| self.counted < before)
+        let has_fewer = self.counted_before.is_none_or(|before| self.counted < before);
+        self.next.is_some() && (has_fewer || self.awaited > 0)
     }
 
     fn judges_arrivals(&self) -> bool {

@@ -4,6 +4,7 @@
 use model::{Duration, Str, Time};
 
 use super::{Task, World};
+use crate::Isolation;
 use crate::graph::Slot;
 use crate::snapshot::codec::codec;
 
@@ -111,6 +112,11 @@ impl Task {
         for time in optional.chain([&mut record.since, &mut record.reached_elsewhere]) {
             *time = now.min(*time);
         }
+    }
+
+    /// Call this before any timeout.
+    pub fn set_isolation(&mut self, isolation: Option<Isolation>) {
+        self.graph.context.isolation = isolation;
     }
 
     /// Makes the latest outage begin at this time, if it began later.

@@ -192,3 +192,20 @@ fn series_that_are_dropped_for_their_times_are_named() {
         );
     }
 }
+
+#[test]
+fn a_deadman_suspects_one_silent_host_although_the_others_send_more() {
+    let mut bench = start("stream|from().groupBy('host')|deadman(0.0, 10s).topic('t')");
+    let mut interval = |number: i64, hosts: &[&str]| {
+        bench.clock = at(START + 10 * number);
+        bench.task.handle_timeout(bench.clock, &Nowhere);
+        for (index, host) in (0..).zip(hosts) {
+            bench.write(&[&format!("m,host={host} v=1 {}", bench.clock.0 + index)]);
+        }
+        bench.task.suspects_silence(bench.clock.plus(Duration::from_secs(10)))
+    };
+    interval(0, &["a", "b"]);
+    assert!(!interval(1, &["a", "b"]));
+    assert!(interval(2, &["a", "a", "a"]));
+    assert!(!interval(3, &["a", "a", "a"]));
+}

@@ -26,7 +26,12 @@ const REASON: &str = "influxdb";
 /// Tells the events about InfluxDB from those about silent groups.
 pub(super) const OUTAGE_ID_PREFIX: &str = "InfluxDB:";
 
+/// The reason for an [`Isolation`](super::Isolation).
+const ISOLATED: &str = "isolated";
+
 const MESSAGE: &str = "{{ if eq .Level \"OK\" }}InfluxDB is back, or points are arriving without it\
+    {{ else if eq .Fields.influxdb \"isolated\" }}No points have arrived since members lost contact \
+    with each other. Deadman alerts are on hold until points arrive again\
     {{ else }}InfluxDB is unavailable. Deadman alerts are on hold until it is back: {{ .Fields.influxdb }}{{ end }}";
 
 /// Decides which point counts of a `deadman` are evaluated.
@@ -56,6 +61,8 @@ pub(super) struct OutageWatch {
     first_after_step: Option<Time>,
     /// The time to which the clock was set back, if that was its last step.
     set_back_to: Option<Time>,
+    /// The last count that an [`Isolation`](super::Isolation) has distorted.
+    isolated_at: Option<Time>,
     /// The first count of zero that was ignored since one was evaluated.
     ignored_since: Option<Time>,
     /// The first counts above zero since the outage began. They include its whole backlog.
@@ -92,6 +99,7 @@ impl OutageWatch {
             stepped_until: None,
             first_after_step: None,
             set_back_to: None,
+            isolated_at: None,
             ignored_since: None,
             backlog_at: None,
         })
@@ -112,6 +120,19 @@ impl OutageWatch {
         let is_silent = is_zero(count);
         if (is_silent || !self.fires_only_on_silence) && self.lacks_refused_points(count, out) {
             return false;
+        }
+
+        let is_isolated =
+            out.isolation().is_some_and(|isolation| isolation.distorts(*time, self.interval));
+        if is_isolated {
+            self.isolated_at = Some(*time);
+            if is_silent {
+                self.report(*time, fields, ISOLATED.into(), out);
+            }
+        }
+        // In the interval after that, the input may have returned only just before the end.
+        if self.isolated_at.is_some_and(|at| (at..=at.plus(self.interval)).contains(time)) {
+            return self.fires_only_on_silence && !is_silent;
         }
 
         let outage =
@@ -202,7 +223,8 @@ impl OutageWatch {
         if self.reported.replace(time) == Some(time) {
             return;
         }
-        if !reason.is_empty() && !out.claim_outage_alert(&self.audience, &self.id) {
+        let is_about_influxdb = !reason.is_empty() && &*reason != ISOLATED;
+        if is_about_influxdb && !out.claim_outage_alert(&self.audience, &self.id) {
             // Other members may have chosen this node, so restore the level from the topics later.
             self.alert.forget_level(&Group::none());
             return;

@@ -49,6 +49,11 @@ impl Count {
         self.points > 0 && !previous_has_points && current == Evidence::None
     }
 
+    /// True if the group had points in the previous interval, and has none yet in this one.
+    pub(super) fn is_awaited(&self) -> bool {
+        self.intervals.previous_has_points && self.intervals.current < Evidence::Counted
+    }
+
     pub(super) fn add(&mut self, points: i64) {
         self.points += points;
         if points > 0 {
