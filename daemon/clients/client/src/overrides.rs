@@ -1,11 +1,10 @@
 //! Overrides give some groups of a task other values for its vars. This module reads and writes
-//! them; the [engine](engine::Plan::with_overrides) decides what they may change.
+//! them; the engine decides what they may change.
 
 use std::collections::BTreeMap;
 use std::fmt::{self, Display};
-use std::sync::Arc;
 
-use engine::TagMatcher;
+use model::Str;
 use notify::{Field, Matcher, Matchers, Selector};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value as Json, json};
@@ -31,6 +30,15 @@ pub struct Override {
     pub matchers: Vec<String>,
     /// Plain values as people write them, or in the stored format after [`normalize`].
     pub vars: Map<String, Json>,
+}
+
+/// An override whose matchers and values have been parsed.
+pub struct CompiledOverride {
+    /// Its matchers as text.
+    pub label: Str,
+    /// Each has the name of its tag.
+    pub matchers: Vec<(Str, Matcher)>,
+    pub vars: BTreeMap<String, Var>,
 }
 
 impl Override {
@@ -116,7 +124,7 @@ pub fn normalize(
 /// # Errors
 /// Names the first override with an invalid value, or with matchers that are malformed, too costly,
 /// or can match nothing.
-pub fn compile(overrides: &[Override]) -> Result<Vec<engine::Override>, InvalidDefinition> {
+pub fn compile(overrides: &[Override]) -> Result<Vec<CompiledOverride>, InvalidDefinition> {
     let mut var_budget = MAX_REGEXES;
     let mut regex_bytes = 0;
     let convert = |(index, entry): (usize, &Override)| {
@@ -135,9 +143,9 @@ pub fn compile(overrides: &[Override]) -> Result<Vec<engine::Override>, InvalidD
             return Err(entry.invalid(index, notify::InvalidSilence::Costly));
         }
         let vars = vars::from_json_within(&entry.vars, &mut var_budget);
-        Ok(engine::Override {
+        Ok(CompiledOverride {
             label: entry.to_string().into(),
-            matchers: selector.matchers.iter().map(tag_matcher).collect(),
+            matchers: selector.matchers.iter().map(|one| (tag_of(one), one.clone())).collect(),
             vars: vars.map_err(|error| entry.invalid(index, error))?,
         })
     };
@@ -145,16 +153,10 @@ pub fn compile(overrides: &[Override]) -> Result<Vec<engine::Override>, InvalidD
 }
 
 /// A group has only tags, so `level`, `task`, `alert` and `topic` are names of tags here.
-fn tag_matcher(matcher: &Matcher) -> TagMatcher {
-    let tag = match matcher.field() {
-        Field::Tag(name) => name.clone(),
-        other => other.to_string(),
-    };
-    let owned = matcher.clone();
-    TagMatcher {
-        tag: tag.into(),
-        only_value: matcher.only_value().map(Into::into),
-        accepts: Arc::new(move |value: &str| owned.accepts(value)),
+fn tag_of(matcher: &Matcher) -> Str {
+    match matcher.field() {
+        Field::Tag(name) => name.as_str().into(),
+        other => other.to_string().into(),
     }
 }
 
@@ -181,9 +183,9 @@ mod tests {
         assert_eq!(stored(&to_plain(&all).to_string()), Ok(all.clone()));
 
         let compiled = compile(&all).expect("valid");
-        let [host, path] = &compiled[0].matchers[..] else { panic!("two matchers") };
-        assert!((host.accepts)("db1") && !(host.accepts)("web1") && host.only_value.is_none());
-        assert_eq!((&*path.tag, path.only_value.as_deref()), ("path", Some("/data")));
+        let [(_, host), (tag, path)] = &compiled[0].matchers[..] else { panic!("two matchers") };
+        assert!(host.accepts("db1") && !host.accepts("web1"));
+        assert_eq!((&**tag, path.only_value()), ("path", Some("/data")));
     }
 
     #[test]

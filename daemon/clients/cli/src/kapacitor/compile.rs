@@ -1,10 +1,11 @@
 //! Compiles scripts without a member, and so without user-defined functions.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use client::definition::InvalidDefinition;
-use client::overrides::{self, OVERRIDES, Override};
-use engine::{Definition, Functions, Plan};
+use client::overrides::{self, CompiledOverride, OVERRIDES, Override};
+use engine::{Definition, Functions, Plan, TagMatcher};
 use serde_json::{Map, Value as Json};
 use tick::ast::Program;
 use tick::{Diagnostic, Var};
@@ -24,11 +25,21 @@ pub(super) fn with_overrides(
         return Ok(plain);
     }
     let compiled = overrides::compile(&overrides::normalize(overrides, plain.vars())?)?;
+    let compiled: Vec<_> = compiled.into_iter().map(for_engine).collect();
     let functions = &Functions::new();
     let task_type = plain.task_type();
     let definition = Definition { task_type, vars, template: false, functions, deadman: None };
     Plan::with_overrides(program, definition, &compiled)
         .map_err(|error| InvalidDefinition::key(OVERRIDES, error.to_string()))
+}
+
+fn for_engine(CompiledOverride { label, matchers, vars }: CompiledOverride) -> engine::Override {
+    let matchers = matchers.into_iter().map(|(tag, matcher)| TagMatcher {
+        tag,
+        only_value: matcher.only_value().map(Into::into),
+        accepts: Arc::new(move |value: &str| matcher.accepts(value)),
+    });
+    engine::Override { label, matchers: matchers.collect(), vars }
 }
 
 /// The vars of a template need no values.

@@ -1,10 +1,11 @@
 //! Validates scripts and their vars before they are stored, with the errors of the original.
 
 use std::fmt::Display;
+use std::sync::Arc;
 
-use client::overrides::{self, Override};
+use client::overrides::{self, CompiledOverride, Override};
 use client::vars;
-use engine::{Functions, OverrideError, Plan};
+use engine::{Functions, OverrideError, Plan, TagMatcher};
 use model::{Dbrp, Duration};
 use platform::access::auth::exec_permission::ExecRight;
 use receiver::Action;
@@ -87,13 +88,23 @@ pub(crate) fn evaluate(
     let template = vars.is_none();
     let vars = &vars.map(vars::from_json).transpose()?.unwrap_or_default();
     let definition = engine::Definition { task_type, vars, template, functions, deadman };
-    let plan = Plan::with_overrides(&program, definition, &overrides::compile(overrides)?);
+    let overrides: Vec<_> = overrides::compile(overrides)?.into_iter().map(for_engine).collect();
+    let plan = Plan::with_overrides(&program, definition, &overrides);
     let plan = plan.map_err(|error| match error {
         OverrideError::Script(error) => invalid(error),
         error @ OverrideError::Override { .. } => TaskError::Invalid(error.to_string()),
     })?;
     let kind = if task_type == TaskType::Batch { TaskKind::Batch } else { TaskKind::Stream };
     Ok(CheckedScript { plan, kind, dbrps: program.dbrps() })
+}
+
+fn for_engine(CompiledOverride { label, matchers, vars }: CompiledOverride) -> engine::Override {
+    let matchers = matchers.into_iter().map(|(tag, matcher)| TagMatcher {
+        tag,
+        only_value: matcher.only_value().map(Into::into),
+        accepts: Arc::new(move |value: &str| matcher.accepts(value)),
+    });
+    engine::Override { label, matchers: matchers.collect(), vars }
 }
 
 /// Validates the vars of a request, and converts them to the stored format.
