@@ -31,6 +31,8 @@ const RULES: &[Case] = &[
     ("five", "|window().periodCount(5).everyCount(5) ALERT", HIGH, "window-not-full", "1 of 5 points"),
     ("mean", "|window().period(1h)|mean('v').as('v') ALERT", &[(1, 2), (99, 1)], "within-limit", "v=50"),
     ("rate", r#"|alert().crit(lambda: rate("v") > 9)"#, &[(1, 2), (3, 1)], "within-limit", "false for"),
+    ("young", r#"|alert().crit(lambda: sumOver("v", 1h) > 9)"#, HIGH, "window-not-full", "enough history"),
+    ("over", r#"|alert().crit(lambda: sumOver("v", 10s) > 9)"#, &[(1, 20), (3, 1)], "within-limit", r#"sumOver("v", 10s)=3"#),
     ("first", "|derivative('v') ALERT", HIGH, "not-judged", "derivative on line 1 needs more"),
     ("alive", "|deadman(-1.0, 1s)", HIGH, "within-limit", "the deadman's condition"),
     ("dead", "|deadman(0.0, 1s).topic('dead')", HIGH, "no-handler", "topic dead has no handler"),

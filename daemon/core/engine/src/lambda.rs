@@ -1,7 +1,7 @@
 //! Evaluates a script's lambdas on points. The expression engine itself is `tick::lambda`.
 
 use jiff::tz::TimeZone;
-use model::{Str, Time};
+use model::{Fields, Str, Time};
 use tick::Lambda;
 use tick::ast::{BinaryOp, Expr, ExprKind};
 use tick::lambda::{Aggregate, Compiled, Env, Found, PointScope, Scope};
@@ -161,6 +161,10 @@ impl Scope for ExtendedScope<'_> {
             }
             found => found,
         }
+    }
+
+    fn fields(&self) -> Option<&Fields> {
+        self.point.fields()
     }
 
     fn time(&self) -> Option<Time> {

@@ -28,6 +28,11 @@ impl Step {
     }
 
     /// Removes the results of rolling aggregates, so that later nodes don't write them anywhere.
+    #[inline]
+    fn for_next_node(self, point: PointView<'_>, has_aggregates: bool) -> Self {
+        if has_aggregates { self.without_aggregates(point) } else { self }
+    }
+
     #[inline(never)]
     fn without_aggregates(self, point: PointView<'_>) -> Self {
         let strip = |point: BatchPoint| {
@@ -116,7 +121,7 @@ impl<T: Transform> RunningNode for TransformNode<T> {
         }
         let state = self.groups.entry(&point.group, T::State::default);
         let step = self.transform.apply(state, point.view(), out);
-        match if self.reads_aggregates { step.without_aggregates(point.view()) } else { step } {
+        match step.for_next_node(point.view(), self.reads_aggregates) {
             Step::Drop => {}
             Step::Keep => out.point(point),
             Step::Replace(new) => out.point(&point.with(new)),
@@ -133,7 +138,7 @@ impl<T: Transform> RunningNode for TransformNode<T> {
         let mut allowance = out.allowance();
         for point in views(batch) {
             let step = self.transform.apply(state, point, out);
-            match if self.reads_aggregates { step.without_aggregates(point) } else { step } {
+            match step.for_next_node(point, self.reads_aggregates) {
                 Step::Drop => {}
                 Step::Keep => points.push(point.to_batch_point()),
                 Step::Replace(new) | Step::AtLeast(new) => {

@@ -61,7 +61,7 @@ fn parse(text: &str) -> Override {
     }
 }
 
-fn plan_with(script: &str, overrides: &[&str]) -> Result<Plan, String> {
+pub(super) fn plan_with(script: &str, overrides: &[&str]) -> Result<Plan, String> {
     let program = tick::parse(script).expect(script);
     let definition = Definition {
         task_type: program.task_type().expect(script),

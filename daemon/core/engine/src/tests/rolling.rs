@@ -185,6 +185,14 @@ fn a_burst_of_events_in_a_new_group_fires_and_recovers_without_another_point() {
 }
 
 #[test]
+fn the_first_sample_of_a_new_measurement_is_no_mean() {
+    let mut bench = alerting(".groupBy('k')", r#"meanOver("v", 100s) > 50"#);
+    write(&mut bench, 500, &["k=a v=99"]);
+    report(&mut bench, 510..700, &["k=a v=1"]);
+    assert_eq!(events(&mut bench, 700), "");
+}
+
+#[test]
 fn a_count_of_matching_samples_runs_down_while_its_series_reports() {
     let mut bench =
         alerting(r#".where(lambda: "v" > 0).groupBy('k')"#, r#"countOver("v", 100s) > 2"#);

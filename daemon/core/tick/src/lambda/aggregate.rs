@@ -4,10 +4,12 @@
 //! each result as a field whose name is the text of the call. Without that field, the aggregate is
 //! [unknown](super::EvalError::Unknown).
 
-use model::{Duration, Str};
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
-use super::LKind as K;
+use model::{Duration, Str, same_text};
+
 use super::function::{Body, Function, Signature, function};
+use super::{LKind as K, Scope};
 use crate::Lambda;
 use crate::ast::{Call, Expr, ExprKind};
 use crate::evaluate::constant;
@@ -86,6 +88,33 @@ impl Aggregate {
     pub fn is_name(field: &str) -> bool {
         field.ends_with(')')
             && field.split_once('(').is_some_and(|(function, _)| reduction_of(function).is_some())
+    }
+}
+
+/// The field from which a compiled lambda reads an aggregate.
+#[derive(Debug)]
+pub(super) struct ResultField {
+    name: Str,
+    /// Its index among the fields of the previous point. Searching for many long and similar names
+    /// would take longer than computing their values.
+    index: AtomicUsize,
+}
+
+impl ResultField {
+    pub(super) fn new(name: Str) -> Box<Self> {
+        Box::new(Self { name, index: AtomicUsize::new(0) })
+    }
+
+    /// Returns `None` if the aggregate is unknown.
+    pub(super) fn read(&self, scope: &impl Scope) -> Option<f64> {
+        let fields = scope.fields()?.iter().as_slice();
+        let is_own = |(name, _): &(Str, _)| same_text(name, &self.name);
+        let mut index = self.index.load(Relaxed);
+        if !fields.get(index).is_some_and(is_own) {
+            index = fields.iter().position(is_own)?;
+            self.index.store(index, Relaxed);
+        }
+        fields[index].1.as_float()
     }
 }
 

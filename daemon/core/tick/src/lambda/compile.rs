@@ -4,6 +4,7 @@ use std::sync::Mutex;
 
 use model::Str;
 
+use super::aggregate::ResultField;
 use super::function::{self, Body, Function};
 use super::{Aggregate, Extra, FunctionState, LKind, LValue, operator};
 use crate::ast::{BinaryOp, Call, Expr, ExprKind, UnaryOp};
@@ -19,8 +20,8 @@ pub(super) enum Node {
     Reference(Str),
     /// `"time"`
     Time,
-    /// A rolling aggregate, by the name of the field that holds its result.
-    Aggregate(Str),
+    /// A rolling aggregate.
+    Aggregate(Box<ResultField>),
     /// `!operand`
     Not(Box<Node>),
     /// `-operand`
@@ -167,7 +168,7 @@ fn call(call: &Call, extra: Extra) -> Result<Node, String> {
         if !extra.functions.is_empty() {
             return Err(format!("{} only works in the lambdas of a task", call.name));
         }
-        return Ok(Node::Aggregate(aggregate.name));
+        return Ok(Node::Aggregate(ResultField::new(aggregate.name)));
     }
     let mut args = Vec::with_capacity(call.args.len());
     for (number, arg) in (1..).zip(&call.args) {

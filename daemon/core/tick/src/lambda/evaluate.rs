@@ -31,10 +31,9 @@ impl<S: Scope> Evaluation<'_, S> {
         match node {
             Node::Literal(value) => Ok(value.clone()),
             Node::Reference(name) => reference(name, self.scope),
-            Node::Aggregate(name) => match self.scope.lookup(name) {
-                Found::Value(Value::Float(value)) => Ok(LValue::Float(*value)),
-                _ => Err(EvalError::Unknown),
-            },
+            Node::Aggregate(field) => {
+                field.read(self.scope).map(LValue::Float).ok_or(EvalError::Unknown)
+            }
             Node::Time => Ok(self.scope.time().map_or(LValue::Missing, LValue::Time)),
             Node::Binary { op, stateful, left, right } => {
                 if *stateful && op.is_comparison() {

@@ -61,7 +61,8 @@ fn operand<'a, S: Scope>(node: &'a Node, scope: &'a S) -> Option<Operand<'a>> {
         Node::Literal(LValue::Float(value)) => Some(Operand::Float(*value)),
         Node::Literal(LValue::Int(value)) => Some(Operand::Int(*value)),
         Node::Literal(LValue::Str(value)) => Some(Operand::Str(value)),
-        Node::Reference(name) | Node::Aggregate(name) => match scope.lookup(name) {
+        Node::Aggregate(field) => field.read(scope).map(Operand::Float),
+        Node::Reference(name) => match scope.lookup(name) {
             Found::Value(Value::Float(value)) => Some(Operand::Float(*value)),
             Found::Value(Value::Int(value)) => Some(Operand::Int(*value)),
             Found::Value(Value::Str(value)) | Found::Tag(value) => Some(Operand::Str(value)),

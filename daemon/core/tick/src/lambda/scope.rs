@@ -29,6 +29,11 @@ pub trait Scope {
     /// All names, for messages.
     fn names(&self) -> Vec<String>;
 
+    /// The fields of the point, if the scope is one.
+    fn fields(&self) -> Option<&Fields> {
+        None
+    }
+
     /// Identifies a field of this series. Snapshots contain the result.
     fn counter_id(&self, field: &str) -> u64 {
         xxh3_64(field.as_bytes())
@@ -56,6 +61,10 @@ impl Scope for PointScope<'_> {
             (None, None) => Found::Missing,
             (Some(_), Some(_)) => Found::TagAndField,
         }
+    }
+
+    fn fields(&self) -> Option<&Fields> {
+        Some(self.fields)
     }
 
     fn time(&self) -> Option<Time> {

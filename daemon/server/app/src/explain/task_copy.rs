@@ -9,7 +9,9 @@ use std::time::Instant;
 
 use alert::HandlerSpec;
 use dataplane::runner::sideload::WithoutReload;
-use engine::{Budget, Inhibitors, NodeTrace, PathNode, Plan, Settings, Task, World, tags_agree};
+use engine::{
+    Budget, Feature, Inhibitors, NodeTrace, PathNode, Plan, Settings, Task, World, tags_agree,
+};
 use model::{Duration, Point, Str, Tags, Time};
 use parking_lot::Mutex;
 use platform::system::clock;
@@ -89,9 +91,11 @@ impl TaskCopy {
         replay: Option<Str>,
         time_limit: std::time::Duration,
     ) -> Result<Self, String> {
+        // The copy gets its points in order. Only a rolling aggregate needs them to be held, because
+        // it would otherwise have a result before all series of its group have reported.
+        let holds_points = inquiry.plan.features().contains(&Feature::RollingAggregates);
         let settings = Settings {
-            // The copy gets its points in order.
-            lateness: Duration(0),
+            lateness: if holds_points { inquiry.settings.lateness } else { Duration(0) },
             has_run: false,
             replay,
             inhibitors: Inhibitors::default(),

@@ -112,6 +112,11 @@ impl Buckets {
         self.numbers.iter().take_while(is_expired).count()
     }
 
+    /// The number of buckets that have values.
+    pub(super) fn len(&self) -> usize {
+        self.numbers.len()
+    }
+
     pub(super) fn is_empty_at(&self, time: Time, period: Duration) -> bool {
         let (number, _) = place(time, period);
         self.numbers.is_empty() || number.saturating_sub(self.newest) >= COUNT
@@ -121,7 +126,7 @@ impl Buckets {
     #[inline]
     pub(super) fn result(&self, aggregate: &Aggregate, time: Time) -> Option<f64> {
         let (number, offset) = place(time, aggregate.period);
-        let first = self.count_expired(number);
+        let first = if number == self.newest { 0 } else { self.count_expired(number) };
         let cells = &self.cells[first * width(aggregate.reduction)..];
         let result = match aggregate.reduction {
             Reduction::Sum | Reduction::Count | Reduction::Increase => {

@@ -105,6 +105,9 @@ codec!(Tracker { name, since, watching_since, buckets, functions, readings });
 /// The `since` of a tracker that has had no point.
 const NOT_YET: Time = Time(i64::MAX);
 
+/// With points at this many times, a series shows whether it's sampled.
+const FEW_BUCKETS: usize = 3;
+
 impl Tracker {
     pub(super) fn new(name: Str, watching_since: Time) -> Self {
         Self {
@@ -176,8 +179,13 @@ impl Tracker {
     /// of points is no lack of history.
     #[inline]
     pub(super) fn known_from(&self, aggregate: &Aggregate, silent_since: Option<Time>) -> Time {
-        // The others need no earlier points, only the knowledge that there were none.
-        let needs_points = matches!(aggregate.reduction, Reduction::Increase | Reduction::Forecast);
+        let needs_points = match aggregate.reduction {
+            Reduction::Increase | Reduction::Forecast => true,
+            // The very first samples of a measurement can't be told from events.
+            Reduction::Mean => self.buckets.len() < FEW_BUCKETS,
+            // These need only the knowledge that there were no earlier points.
+            Reduction::Sum | Reduction::Count | Reduction::Min | Reduction::Max => false,
+        };
         let silent_since = silent_since.filter(|_| !needs_points);
         let watched = silent_since.map_or(NOT_YET, |since| since.max(self.watching_since));
         self.since.min(watched).plus(aggregate.period)
