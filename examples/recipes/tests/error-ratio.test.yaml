@@ -19,16 +19,16 @@ tests:
   - http_requests,service=api,host=b,status=500 total=0i..600i at 3s every 10s for 10m
   - http_requests,service=web,host=c,status=200 total=0i..60000i every 10s for 10m
   alerts:
-  - alert: CRITICAL error-ratio/api at 1m30s
-    message: 'api: 50 of 500 requests failed'
+  - alert: CRITICAL error-ratio/api at 5m30s
+    message: 'api: 290 of 2990 requests failed'
 
 - name: the alert recovers when the error series disappears
   points:
   - http_requests,service=api,host=a,status=200 total=0i..12000i every 10s for 20m
   - http_requests,service=api,host=a,status=500 total=0i..3000i every 10s for 5m
   alerts:
-  - CRITICAL error-ratio/api at 1m30s
-  - OK error-ratio/api at 10m30s
+  - CRITICAL error-ratio/api at 5m30s
+  - OK error-ratio/api at 10m10s
 
 - name: a restart that resets the counters doesn't end the alert
   points:
@@ -36,7 +36,7 @@ tests:
   - http_requests,service=api,host=b,status=500 total=0i..3000i every 10s for 5m
   - http_requests,service=api,host=b,status=500 total=0i..3000i at 5m every 10s for 5m
   alerts:
-  - CRITICAL error-ratio/api at 1m30s
+  - CRITICAL error-ratio/api at 5m30s
 
 - name: a few errors in very little traffic raise no alert
   points:
@@ -48,4 +48,4 @@ tests:
   - http_requests,service=api,host=a,status=500 total=0i..3000i every 10s for 5m
   - http_requests,service=api,host=a,status=500 total=3000i at 5m every 10s for 15m
   alerts:
-  - CRITICAL error-ratio/api at 1m
+  - CRITICAL error-ratio/api at 5m

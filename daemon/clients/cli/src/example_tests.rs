@@ -54,7 +54,7 @@ fn the_recipes_page_quotes_every_recipe_and_their_tests_pass() {
     assert_eq!(page.matches("```js\n").count(), recipes.len());
 
     let said = run_tests(&path("examples/recipes"));
-    assert!(said.contains("\n20 passed in "), "{said}");
+    assert!(said.contains("\n35 passed in "), "{said}");
     for recipe in recipes {
         let script = read(&format!("examples/recipes/tasks/{recipe}.tick"));
         let quote = format!("```js\n// tasks/{recipe}.tick\n{script}```");
