@@ -36,6 +36,7 @@ mod receivers;
 mod recipes;
 mod remote_clients;
 mod replays;
+mod rolling;
 mod single_member;
 mod stored_points;
 mod subscriptions;
