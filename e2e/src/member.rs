@@ -38,6 +38,7 @@ pub struct Member {
     environment: BTreeMap<String, String>,
     /// True for a build that crashes at the step set by [`Member::arm`].
     faulty: bool,
+    works_in_directory: bool,
 }
 
 #[derive(Debug)]
@@ -85,6 +86,7 @@ impl Member {
             sections: BTreeMap::new(),
             environment: BTreeMap::new(),
             faulty: false,
+            works_in_directory: false,
         };
         for (section, key, value) in [
             ("", "hostname", member.host().to_string()),
@@ -116,6 +118,12 @@ impl Member {
     pub fn set_faulty(&mut self) -> &mut Self {
         self.program = program::need_debug("kapacitord");
         self.faulty = true;
+        self
+    }
+
+    /// Makes relative paths lead into the member's own directory, from the next start.
+    pub fn work_in_directory(&mut self) -> &mut Self {
+        self.works_in_directory = true;
         self
     }
 
@@ -186,6 +194,9 @@ impl Member {
             command.env("KAPACITOR_FAULT_POINT", self.fault_file());
         }
         command.envs(std::mem::take(&mut self.environment));
+        if self.works_in_directory {
+            command.current_dir(self.directory.path());
+        }
         let name = format!("kapacitord {}", self.host());
         let log = self.log_file();
         let process = lab::within(&self.host, || Process::start(command, &name, &log));

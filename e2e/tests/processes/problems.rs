@@ -344,6 +344,9 @@ fn a_sideload_file_that_differs_is_reported_until_it_is_copied() {
     let mut members = prepare(2);
     put(&members[0], "limits/db1.yml", "limit: 97");
     put(&members[1], "limits/db1.yml", "limit: 90");
+    for member in &mut members {
+        member.work_in_directory();
+    }
     join(&mut members);
     let sideload = "sideload().source('file://limits').order('{{.host}}.yml').field('limit', 1.0)";
     members[0].define("mem", &format!("{CPU}|{sideload}|httpOut('out')"));
