@@ -39,6 +39,7 @@ pub(crate) mod rolling;
 mod sample;
 pub(crate) mod shift;
 pub(crate) mod sideload;
+mod silent_results;
 mod state_tracking;
 pub(crate) mod stats;
 pub(crate) mod stream;

@@ -13,9 +13,10 @@ use super::run::Calculator;
 use crate::graph::Out;
 use crate::last_seen::SeriesKey;
 use crate::message::GroupedPoint;
+use crate::node::silent_results;
 use crate::snapshot::codec::codec;
 use crate::source::Description;
-use crate::timers::{Basis, Timer};
+use crate::timers::Timer;
 
 /// The least and the most time between two results without points.
 const MIN_STEP: Duration = Duration::from_secs(1);
@@ -111,7 +112,7 @@ impl Calculator {
     fn was_up(&self, watch: &Watch, out: &Out<'_>) -> bool {
         let known = self.silence.zip(self.describe(&watch.point, out));
         known.filter(|_| out.acts_on_silence()).is_some_and(|(silence, source)| {
-            let trusts_group = silence.trusts_group || !source.own.is_regular();
+            let trusts_group = silent_results::trusts_group(silence, source);
             let resumed = if trusts_group { source.whole.resumed } else { source.own.resumed };
             // A series that has stopped stays behind the other series of its group.
             let reported = if trusts_group { source.whole.reported } else { source.own.reported };
@@ -122,29 +123,7 @@ impl Calculator {
 
     /// The timer for the next result of a group. `None` if the group waits for a point.
     pub(super) fn timer(&self, watch: &Watch, out: &Out<'_>) -> Option<Timer> {
-        let silence = self.silence?;
-        let source = self.describe(&watch.point, out)?;
-        let end = watch.next.plus(silence.precision);
-        let due = out.frontier_at(source.arrival(end));
-        if !source.is_sampled {
-            return Some(Timer { due, basis: Basis::Silence });
-        }
-
-        let basis = Basis::OtherPoints;
-        if !silence.counts_matches {
-            // The first lines of a log can be even by chance.
-            return (!source.whole.is_established() && out.now() < due)
-                .then_some(Timer { due, basis });
-        }
-        let trusts_group = silence.trusts_group || !source.own.is_regular();
-        let is_newer = trusts_group && source.whole.reported > source.own.reported;
-        let latest = if is_newer { source.whole } else { source.own };
-        if latest.reported >= end {
-            return Some(Timer { due, basis });
-        }
-        // The host may come back, but the longer it is away, the less often the node looks.
-        let again = out.frontier_at(out.now()).max(out.now().plus(out.now().since(latest.arrived)));
-        Some(Timer { due: due.max(again), basis })
+        silent_results::timer(self.silence?, self.describe(&watch.point, out)?, watch.next, out)
     }
 
     /// Emits the next result of a group, if that was due with the timer that has fired.

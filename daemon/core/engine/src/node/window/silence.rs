@@ -16,8 +16,9 @@ use super::buffer::{Emission, Held};
 use crate::graph::{Filling, Out};
 use crate::group::Groups;
 use crate::last_seen::SeriesKey;
+use crate::node::silent_results;
 use crate::snapshot::codec::codec;
-use crate::timers::{Basis, Timer};
+use crate::timers::Timer;
 
 /// The groups whose windows the frontier may close, or has closed.
 #[derive(Clone, Default)]
@@ -109,7 +110,7 @@ impl<H: Held> TimeWindow<H> {
             let silence = self.silence.filter(|_| out.acts_on_silence())?;
             let source =
                 out.sources()?.describe(watch.series, &self.groups.get(group)?.name, group)?;
-            let trusts_group = silence.trusts_group || !source.own.is_regular();
+            let trusts_group = silent_results::trusts_group(silence, source);
             let resumed = if trusts_group { source.whole.resumed } else { source.own.resumed };
             Some(!source.is_sampled || (silence.counts_matches && resumed < end))
         };
@@ -121,27 +122,7 @@ impl<H: Held> TimeWindow<H> {
         let silence = self.silence?;
         let buffer = self.groups.get(group)?;
         let source = out.sources()?.describe(watch.series, &buffer.name, group)?;
-        let end = self.next_end(buffer.next, watch)?.plus(silence.precision);
-        let due = out.frontier_at(source.arrival(end));
-        if !source.is_sampled {
-            return Some(Timer { due, basis: Basis::Silence });
-        }
-
-        let basis = Basis::OtherPoints;
-        if !silence.counts_matches {
-            // The first lines of a log can be even by chance.
-            return (!source.whole.is_established() && out.now() < due)
-                .then_some(Timer { due, basis });
-        }
-        let trusts_group = silence.trusts_group || !source.own.is_regular();
-        let is_newer = trusts_group && source.whole.reported > source.own.reported;
-        let latest = if is_newer { source.whole } else { source.own };
-        if latest.reported >= end {
-            return Some(Timer { due, basis });
-        }
-        // The host may come back, but the longer it is away, the less often the node looks.
-        let again = out.frontier_at(out.now()).max(out.now().plus(out.now().since(latest.arrived)));
-        Some(Timer { due: due.max(again), basis })
+        silent_results::timer(silence, source, self.next_end(buffer.next, watch)?, out)
     }
 
     /// Closes the next window of a group, if that was due with the timer that has fired.
