@@ -28,18 +28,20 @@ pub async fn restore(tasks: &Tasks, backup: &Backup) -> TaskResult<Restored> {
     let edits = block_in_place(|| edits(backup))?;
     let _changing = tasks.begin_change().await;
     let member = &tasks.runner.member;
-    let split = move |member: &Member| -> (Vec<_>, Vec<_>) {
-        // A login that has been revoked must not come back.
-        let is_kept = |key: &RegisterKey| {
-            member
-                .registers()
-                .state(key)
-                .is_some_and(|state| state.value.is_some() || key.is_login())
-        };
-        registers.iter().cloned().partition(|(key, _)| is_kept(key))
+    let split = move |member: &Member| {
+        let (mut kept, mut missing) = (Vec::new(), Vec::new());
+        for (key, value) in registers.iter().cloned() {
+            match member.registers().state(&key) {
+                Some(state) if state.value.is_some() => kept.push(key.to_string()),
+                // A login that has been revoked must not come back.
+                Some(_) if key.is_login() => kept.push(format!("deletion of {key}")),
+                _ => missing.push((key, value)),
+            }
+        }
+        (kept, missing)
     };
     let stopping = |_| TaskError::Failed("this member is shutting down".into());
-    let (kept_registers, mut registers) = member.look(split).await.map_err(stopping)?;
+    let (mut kept, mut registers) = member.look(split).await.map_err(stopping)?;
     let (kept_edits, edits): (Vec<_>, Vec<_>) = edits.into_iter().partition(|edit| match edit {
         Edit::PutTask(task) => tasks.task(&task.id).is_some(),
         Edit::PutTemplate(template) => tasks.template(&template.id).is_some(),
@@ -54,8 +56,8 @@ pub async fn restore(tasks: &Tasks, backup: &Backup) -> TaskResult<Restored> {
         };
         supported.map_err(|error| error.map_text(|text| format!("{}: {text}", edit.key())))?;
     }
-    let restored =
-        Restored { added: names(&registers, &edits), kept: names(&kept_registers, &kept_edits) };
+    kept.extend(names(&[], &kept_edits));
+    let restored = Restored { added: names(&registers, &edits), kept };
     registers.extend(tasks.shared_entries(&edits));
     let starts = tasks.starts_of(&edits);
     tasks.commit(Transaction { edits, starts, registers, removals: BTreeSet::new() })?;
