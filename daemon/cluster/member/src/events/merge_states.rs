@@ -93,6 +93,12 @@ impl Events {
         self.assign_key(&mut event);
         let id = event.body.key();
 
+        // The handlers of this topic were last told that the alert has ended with its task.
+        if state.level != Level::Ok && self.states.ended_by_task(topic, id).is_some() {
+            self.send_as_latest(event);
+            return;
+        }
+
         let position = self.states.position(topic, id).max(Position::at(state.time));
         let row = TopicState::new(topic, id, position, state);
         let has_room = self.states.put(&row);

@@ -243,6 +243,28 @@ fn an_alert_that_a_change_has_ended_fires_again_with_an_old_timestamp() {
 }
 
 #[test]
+fn a_level_that_a_node_restores_is_sent_to_handlers_that_were_told_of_its_end() {
+    let mut world = firing(3, &["2i x"]);
+    let anonymous = node("2i").source.name().clone();
+    let state = world.member(0).topics().state_of_rule("x", "a", None).expect("it fires");
+    for n in 0..3 {
+        let alerts = [(anonymous.clone(), "a".into(), None)].into();
+        let reason = crate::Ending::task_change("t", "was deleted");
+        let ending = crate::Ending { alerts, inline: inline(&["2i"], 1), reason };
+        world.input(n, Input::EndAlerts(ending));
+    }
+    world.run(5 * SECOND);
+    world.attempts.clear();
+
+    for n in 0..3 {
+        let (topic, state) = (anonymous.clone(), state.clone());
+        world.input(n, Input::RestoreState { topic, id: "a".into(), state });
+    }
+    world.run(40 * SECOND);
+    assert_eq!(sent(&world), "alert2 a CRITICAL v1-alert2");
+}
+
+#[test]
 fn the_next_event_of_an_alert_counts_after_it_has_moved_or_ended() {
     for successor in ["3i x", ""] {
         let mut world = firing(3, &["2i x"]);

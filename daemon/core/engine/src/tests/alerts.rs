@@ -194,38 +194,6 @@ fn a_group_goes_on_with_the_level_its_topics_had() {
 }
 
 #[test]
-fn the_handlers_in_a_script_get_an_alert_again_that_has_ended_only_for_them() {
-    /// The anonymous topic has forgotten all of its recovery but the position.
-    struct Ended(Known);
-
-    impl World for Ended {
-        fn topic_state(
-            &self,
-            topic: &str,
-            id: &str,
-            rule: Option<&alert::DefaultId>,
-        ) -> Option<EventState> {
-            self.0.topic_state(topic, id, rule)
-        }
-
-        fn last_position(
-            &self,
-            _: &str,
-            _: &str,
-            _: Option<&alert::DefaultId>,
-        ) -> Option<alert::Position> {
-            Some(alert::Position::at(Time(1)).next(Time(1)))
-        }
-    }
-
-    let script = "stream|from().groupBy('k')|alert().crit(lambda: \"v\" > 20.0).topic('x')\
-                  .stateChangesOnly().log('/x')";
-    let world = Ended(Known::default().with("x", alert::Level::Critical, 1));
-    let out = raised(&[script], &settings(), &world, &["m,k=a v=30 1000000001"]);
-    assert_eq!(out, "main:t0:alert2 m:k=a CRITICAL 0s\nx m:k=a CRITICAL 0s\n");
-}
-
-#[test]
 fn a_node_claims_an_imported_alert() {
     let script =
         "stream|from().groupBy('k')|alert().crit(lambda: \"v\" > 20).topic('x').stateChangesOnly()";

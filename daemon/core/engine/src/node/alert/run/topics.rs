@@ -34,14 +34,7 @@ impl Evaluator {
             }
             (Some(own), _) => (Some(own), None),
             (None, named) => {
-                // An anonymous topic drops its recoveries when its task stops. After one of those,
-                // its handlers must get the alert again.
-                let is_known = |state: &EventState| {
-                    let at = Position::at(state.time);
-                    let has_ended = |own: &Str| self.has_passed(own, &id, at, out);
-                    state.level != Level::Ok && !self.anonymous().is_some_and(has_ended)
-                };
-                (named.filter(is_known), self.anonymous().cloned())
+                (named.filter(|state| state.level != Level::Ok), self.anonymous().cloned())
             }
         };
         let active = state.as_ref().filter(|state| state.level != Level::Ok);
