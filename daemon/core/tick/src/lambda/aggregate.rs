@@ -101,8 +101,8 @@ pub(super) struct ResultField {
 }
 
 impl ResultField {
-    pub(super) fn new(name: Str) -> Box<Self> {
-        Box::new(Self { name, index: AtomicUsize::new(0) })
+    pub(super) fn new(name: Str) -> Self {
+        Self { name, index: AtomicUsize::new(0) }
     }
 
     /// Returns `None` if the aggregate is unknown.

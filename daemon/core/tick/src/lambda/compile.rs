@@ -168,7 +168,7 @@ fn call(call: &Call, extra: Extra) -> Result<Node, String> {
         if !extra.functions.is_empty() {
             return Err(format!("{} only works in the lambdas of a task", call.name));
         }
-        return Ok(Node::Aggregate(ResultField::new(aggregate.name)));
+        return Ok(Node::Aggregate(Box::new(ResultField::new(aggregate.name))));
     }
     let mut args = Vec::with_capacity(call.args.len());
     for (number, arg) in (1..).zip(&call.args) {
