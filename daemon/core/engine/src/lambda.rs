@@ -22,6 +22,15 @@ pub(crate) struct Expression {
     seed: u64,
 }
 
+/// Why a condition has no result.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Undecided {
+    /// It can't be evaluated for the point.
+    Failed,
+    /// It depends on NaN, or on an aggregate that lacks history.
+    Unknown,
+}
+
 impl Expression {
     pub(crate) fn compile(lambda: &Lambda, ty: Expected, task: &Settings) -> Result<Self, String> {
         let code = Compiled::new(lambda, ty).map_err(|e| e.to_string())?;
@@ -59,15 +68,24 @@ impl Expression {
         })
     }
 
-    /// Like [`Self::test`], but also returns `None` if the result depends on a comparison with NaN.
+    /// Like [`Self::test`], but there is also no result if it depends on an unknown value.
+    #[inline]
     pub(crate) fn decide(
         &self,
         point: PointView<'_>,
         state: &mut FunctionState,
         context: &str,
         out: &mut Out<'_>,
-    ) -> Option<bool> {
-        self.run_condition(point, context, out, |env| self.code.decide(state, &scope(point), env))
+    ) -> Result<bool, Undecided> {
+        let mut reason = Undecided::Failed;
+        let result = self.run_condition(point, context, out, |env| {
+            let result = self.code.decide(state, &scope(point), env);
+            if matches!(result, Ok(None)) {
+                reason = Undecided::Unknown;
+            }
+            result
+        });
+        result.ok_or(reason)
     }
 
     #[inline]

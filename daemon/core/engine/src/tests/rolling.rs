@@ -125,6 +125,16 @@ fn a_slow_burn_does_not_blind_a_fast_one_and_an_unknown_value_ends_nothing() {
 }
 
 #[test]
+fn an_alert_does_not_end_while_a_lower_level_is_unknown() {
+    let alert = r#"|alert().crit(lambda: sumOver("v", 1m) > 10).warn(lambda: sumOver("v", 10m) > 50)
+        .stateChangesOnly().topic('t')"#;
+    let mut bench = started(alert, &ordered_settings());
+    report(&mut bench, 0..120, &["k=a v=5"]);
+    report(&mut bench, 120..700, &["k=a v=1"]);
+    assert_eq!(events(&mut bench, 700), "C60 W600");
+}
+
+#[test]
 fn the_series_of_a_group_count_together_and_the_alert_has_only_their_shared_tags() {
     let hosts = ["s=x,dc=eu,k=a v=1", "s=x,dc=eu,k=b v=1", "s=x,dc=eu,k=c v=1"];
     let mut bench = alerting(".groupBy('s')", r#"sumOver("v", 1m) < 18"#);

@@ -8,7 +8,7 @@ use tick::Lambda;
 
 use super::Alert;
 use crate::graph::Out;
-use crate::lambda::{Expected, Expression, FunctionState};
+use crate::lambda::{Expected, Expression, FunctionState, Undecided};
 use crate::message::PointView;
 use crate::node::StartContext;
 use crate::snapshot::codec::codec;
@@ -120,8 +120,8 @@ impl Conditions {
     }
 
     /// Returns the level after a point. Returns `None` if the condition or reset of the current
-    /// level fails or compares NaN, so that the level stays. Any other such condition counts as
-    /// false.
+    /// level has no result, or the level to fall to is unknown, so that the level stays. Any other
+    /// condition without a result counts as false.
     ///
     /// If the current level's condition is false, it is evaluated twice: before and after the
     /// reset. Stateful functions depend on that (recorded case `alert__stateful_condition`).
@@ -136,14 +136,15 @@ impl Conditions {
         // The condition of level number n has the index n - 1.
         let above = current as usize;
         let higher = self.highest_true(above..self.enter.len(), true, point, state, undecided, out);
-        if higher.is_some() || current == Level::Ok {
-            return higher.or(Some(Level::Ok));
+        let higher = higher.unwrap_or(Level::Ok);
+        if higher != Level::Ok || current == Level::Ok {
+            return Some(higher);
         }
         let mut test =
             |condition: &Option<Box<Expression>>, state: &mut FunctionState, unset: bool| {
-                condition
-                    .as_ref()
-                    .map_or(Some(unset), |condition| condition.decide(point, state, CONTEXT, out))
+                condition.as_ref().map_or(Some(unset), |condition| {
+                    condition.decide(point, state, CONTEXT, out).ok()
+                })
             };
         let i = above - 1;
         if test(&self.enter[i], &mut state.enter[i], false)?
@@ -151,9 +152,10 @@ impl Conditions {
         {
             return Some(current);
         }
-        self.highest_true(0..above, false, point, state, undecided, out).or(Some(Level::Ok))
+        self.highest_true(0..above, false, point, state, undecided, out)
     }
 
+    /// Returns `None` if no condition is true, and one is unknown.
     fn highest_true(
         &self,
         indexes: Range<usize>,
@@ -163,16 +165,18 @@ impl Conditions {
         undecided: &mut [bool; 3],
         out: &mut Out<'_>,
     ) -> Option<Level> {
-        let mut test = |i: usize| {
-            let result = self.enter[i].as_ref()?.decide(point, &mut state.enter[i], CONTEXT, out);
-            if result == Some(true) && would_raise && self.waits_for_window(i, out) {
-                undecided[i] = true;
-                return None;
+        let mut is_unknown = false;
+        for i in indexes.rev() {
+            let Some(condition) = &self.enter[i] else { continue };
+            let result = condition.decide(point, &mut state.enter[i], CONTEXT, out);
+            let waits = result == Ok(true) && would_raise && self.waits_for_window(i, out);
+            undecided[i] = waits || result.is_err();
+            if result == Ok(true) && !waits {
+                return Some(Level::ALL[i + 1]);
             }
-            undecided[i] = result.is_none();
-            result
-        };
-        indexes.rev().find(|i| test(*i) == Some(true)).map(|i| Level::ALL[i + 1])
+            is_unknown |= result == Err(Undecided::Unknown);
+        }
+        (!is_unknown).then_some(Level::Ok)
     }
 
     /// True if the condition with this index may hold only because a total lacks points.
