@@ -58,7 +58,8 @@ pub async fn run(
     mut watch: impl FnMut(Time, &[Backtest]) -> Result<(), String>,
 ) -> Result<Vec<Tally>, Error> {
     let (from, to) = range;
-    let mut past = Past::open(influx, reads, from..to).await?;
+    let begins = backtests.iter().map(Backtest::begins).fold(from, Time::min);
+    let mut past = Past::open(influx, reads, begins..to).await?;
     let mut next = past.next().await?;
     loop {
         let until = next.as_ref().map_or(to, |point| point.time);

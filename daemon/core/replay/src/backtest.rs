@@ -22,6 +22,7 @@ pub type AlertKey = (Time, Str, Level);
 /// A task that runs on past data.
 pub struct Backtest {
     simulation: Simulation,
+    begins: Time,
     tally: Tally,
 }
 
@@ -52,7 +53,13 @@ pub struct Tally {
 
 impl Backtest {
     pub fn new(player: Player, receivers: Receivers) -> Self {
-        Self { simulation: Simulation::new(player, receivers, None), tally: Tally::default() }
+        let simulation = Simulation::new(player, receivers, None).with_history();
+        Self { begins: simulation.now(), simulation, tally: Tally::default() }
+    }
+
+    /// The time from which the task needs points. For rolling aggregates, that is before the range.
+    pub fn begins(&self) -> Time {
+        self.begins
     }
 
     /// Records the course of the run instead of [`Tally::keys`], which takes much more memory.
@@ -92,7 +99,11 @@ impl Backtest {
     }
 
     pub fn point(&mut self, point: &Arc<Point>) -> Result<(), String> {
-        self.tally.points += u64::from(self.simulation.reads(point));
+        if point.time < self.begins {
+            return Ok(());
+        }
+        self.tally.points +=
+            u64::from(!self.simulation.is_in_history() && self.simulation.reads(point));
         self.simulation.point(point.time, point)
     }
 

@@ -6,9 +6,11 @@
 
 use std::sync::Arc;
 
-use engine::{Answer, Effect, Index, Plan, Rollout, Settings, Task, TaskKey, Token, World};
+use engine::{
+    Answer, Effect, Feature, Index, Plan, Rollout, Sending, Settings, Task, TaskKey, Token, World,
+};
 use model::line_protocol::Wanted as _;
-use model::{Point, Time};
+use model::{Duration, Point, Time};
 
 /// The environment of a replayed task. It carries out the task's effects.
 pub trait Executor: World {
@@ -21,6 +23,9 @@ pub trait Executor: World {
 /// The only task in the index.
 const KEY: TaskKey = TaskKey(0);
 
+/// The history for a script that doesn't tell how much it needs.
+const USUAL_HISTORY: Duration = Duration::from_secs(3_600);
+
 /// A task driven by the times of its data instead of a clock.
 pub struct Player {
     task: Task,
@@ -28,6 +33,7 @@ pub struct Player {
     now: Time,
     /// The arrival and the time of the last point. Points that share both form one write.
     write: Option<(Time, Time)>,
+    has_rolling_aggregates: bool,
 }
 
 impl Player {
@@ -41,10 +47,22 @@ impl Player {
             &Settings { queries_past: true, rollout: Rollout::default(), ..settings.clone() };
         let mut index = Index::default();
         index.insert(KEY, &settings.dbrps, &plan.measurements());
-        Ok(Self { task: Task::start(plan, settings)?, index, now, write: None })
+        let task = Task::start(plan, settings)?;
+        let has_rolling_aggregates = plan.features().contains(&Feature::RollingAggregates);
+        Ok(Self { task, index, now, write: None, has_rolling_aggregates })
     }
 
-    /// The virtual time. It never moves backwards.
+    /// Goes back in time by the history without which rolling aggregates would be unknown, and
+    /// withholds all events. Returns false if the task has none. Call it before any input.
+    pub(crate) fn rewind_for_history(&mut self, world: &dyn World) -> bool {
+        if self.has_rolling_aggregates {
+            self.now = self.now.minus(self.task.limited_lookback(USUAL_HISTORY));
+            self.task.set_sending(Sending::Nothing, self.now, world);
+        }
+        self.has_rolling_aggregates
+    }
+
+    /// The virtual time. It never moves backwards once there has been an input.
     pub fn now(&self) -> Time {
         self.now
     }

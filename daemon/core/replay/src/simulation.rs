@@ -7,7 +7,7 @@ use std::sync::Arc;
 use alert::Event;
 use engine::{
     Answer, Destination, Effect, LogEntry, LogLevel, NodeError, NodeRequest, Query, Resource,
-    Series, Task, TaskStats, Token, World, Write,
+    Sending, Series, Task, TaskStats, Token, World, Write,
 };
 use model::line_protocol::{Interner, Precision, parse};
 use model::{Duration, Fields, Group, Point, Str, Time};
@@ -74,9 +74,25 @@ impl Simulation {
             observed: Observations::default(),
             scaled: BTreeMap::new(),
             is_over: false,
+            is_in_history: false,
             timeline: RefCell::new(None),
         };
         Self { player, executor, looped: 0 }
+    }
+
+    /// Begins earlier if the task needs history. At the start, it then sends the levels that have
+    /// resulted from that, as a new task does.
+    pub(crate) fn with_history(mut self) -> Self {
+        self.executor.is_in_history = self.player.rewind_for_history(&self.executor);
+        self
+    }
+
+    pub(crate) fn now(&self) -> Time {
+        self.player.now()
+    }
+
+    pub(crate) fn is_in_history(&self) -> bool {
+        self.executor.is_in_history
     }
 
     pub fn add_silence(&mut self, silence: Silence) {
@@ -88,6 +104,20 @@ impl Simulation {
     /// # Errors
     /// If the script feeds too many points back to itself with `kapacitorLoopback`.
     pub fn pass(&mut self, to: Time) -> Result<(), String> {
+        let start = self.executor.start;
+        if self.executor.is_in_history && start <= to {
+            self.pass_timers(start)?;
+            if self.executor.open.is_empty() {
+                self.executor.is_in_history = false;
+                self.player.at(start, &mut self.executor, |task, now, world| {
+                    task.set_sending(Sending::All, now, world);
+                });
+            }
+        }
+        self.pass_timers(to)
+    }
+
+    fn pass_timers(&mut self, to: Time) -> Result<(), String> {
         while self.executor.open.is_empty() {
             let due = self.player.task().poll_timeout().filter(|due| *due <= to);
             self.player.advance(due.unwrap_or(to), &mut self.executor);
@@ -226,6 +256,8 @@ struct SimulatedExecutor {
     scaled: BTreeMap<Resource, i64>,
     /// True while the task shuts down. Only writes to InfluxDB are recorded then.
     is_over: bool,
+    /// True while the task gets the points from before `start`.
+    is_in_history: bool,
     timeline: RefCell<Option<Timeline>>,
 }
 
@@ -240,7 +272,9 @@ impl World for SimulatedExecutor {
     }
 
     fn note_judged(&self, node: usize, group: &Group, time: Time, fields: &Fields) {
-        if let Some(timeline) = &mut *self.timeline.borrow_mut() {
+        if let Some(timeline) = &mut *self.timeline.borrow_mut()
+            && !self.is_in_history
+        {
             timeline.add_values(node, group, time, fields);
         }
     }

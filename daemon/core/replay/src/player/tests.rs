@@ -146,3 +146,18 @@ fn the_end_waits_for_open_requests() {
     assert!(player.finish(&mut diary));
     assert_eq!(diary.lines.len(), 2, "{:?}", diary.lines);
 }
+
+#[test]
+fn a_backtest_gives_rolling_aggregates_their_history() {
+    let script = r#"stream|from()|alert().id('a').crit(lambda: sumOver("v", 5m) > 20)
+        .stateChangesOnly().topic('t')"#;
+    let receivers = crate::Receivers::new([]).expect("no handlers");
+    let mut backtest = crate::Backtest::new(start(TaskType::Stream, script), receivers);
+    for second in (0..1_100).step_by(10) {
+        let value = if second < 1_020 { 0.0 } else { 10.0 };
+        assert!(backtest.advance(at(second)).expect("no loop").is_none());
+        backtest.point(&point("m", value, second)).expect("no loop");
+    }
+    let tally = backtest.finish();
+    assert_eq!((tally.points, tally.counts["a"]), (10, [0, 0, 0, 1]));
+}
