@@ -9,7 +9,7 @@ use std::ops::RangeBounds;
 use std::sync::Arc;
 use std::time::Duration;
 
-use alert::{Event, HandlerName, Level, Position};
+use alert::{Event, Forced, HandlerName, Level, Position};
 use dedup::{Dedup, Progress, QueueId};
 use model::Str;
 use notify::End;
@@ -165,6 +165,10 @@ impl Events {
         let repeat = Event::from_state(old.topic.clone(), id.clone(), done.next(done.time), state);
         let is_needed =
             level != old.body.level && !is_quiet && QueueId::new(&repeat, handler) == queue;
-        is_needed.then_some(Event { previous: old.body.level, ..repeat })
+        // If its task is gone, only the old event has the handler.
+        let carried =
+            old.forced.as_ref().filter(|old| level == Level::Ok && !old.inline.is_empty());
+        let forced = carried.map(|old| Forced { inline: old.inline.clone(), ..Forced::default() });
+        is_needed.then_some(Event { previous: old.body.level, forced, ..repeat })
     }
 }
