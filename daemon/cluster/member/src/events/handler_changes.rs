@@ -201,16 +201,31 @@ impl Events {
 
         let is_held = change.old.as_ref().is_some_and(|old| old.holds(state));
         let is_told = (is_held || !alert.waiting.is_empty()) && !alert.is_unsent();
+        let mut redirected = alert.first_redirected().filter(|_| change.is_move());
         if is_told && change.ends_alert(state) {
-            let position = match alert.first_redirected().filter(|_| change.is_move()) {
+            let position = match redirected {
                 Some(first) => just_before(first.body.position),
                 None => last.next(last.time),
             };
             last = last.max(position);
-            let event = Event { forced: Some(farewell.clone()), ..placed(state, position) };
-            self.enqueue(&Arc::new(event), vec![name.handler.clone()], None);
+            // No position is free before an ending that directly follows a delivered event. The new
+            // receiver doesn't need that ending, so it becomes the farewell.
+            let is_taken = position <= self.dedup.done(queue);
+            let is_plain_end = |first: &Event| {
+                first.body.level == Level::Ok
+                    && first.forced.as_ref().is_none_or(|forced| forced.inline.is_empty())
+            };
+            let forced = Some(farewell.clone());
+            if let Some(end) = redirected.take_if(|first| is_taken && is_plain_end(first)) {
+                let end = Event { forced, ..Event::clone(end) };
+                self.dedup.replace(self.now.elapsed, queue, end.clone(), &self.order);
+                self.save_pending(Arc::new(end), name.handler.clone());
+            } else {
+                let event = Event { forced, ..placed(state, position) };
+                self.enqueue(&Arc::new(event), vec![name.handler.clone()], None);
+            }
         }
-        if let Some(first) = alert.first_redirected().filter(|_| change.is_move()) {
+        if let Some(first) = redirected {
             // A silence would otherwise drop a level that only the old receiver has.
             let first = Event { previous: change.assumed_level(first), ..Event::clone(first) };
             self.dedup.replace(self.now.elapsed, queue, first, &self.order);
