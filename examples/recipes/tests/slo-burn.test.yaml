@@ -2,17 +2,18 @@
 script: ../tasks/slo-burn.tick
 
 tests:
-- name: a fast burn fires before there are six hours of history, and recovers quickly
+- name: a fast burn fires before there are six hours of history
   points:
-  - http_requests,service=api,host=a,status=200 total=0i..90000i every 1m for 100m
+  - http_requests,service=api,host=a,status=200 total=0i..108000i every 1m for 120m
   - http_requests,service=api,host=b,status=500 total=0i every 1m for 70m
   - http_requests,service=api,host=b,status=500 total=100i..1100i at 70m every 1m for 10m
-  - http_requests,service=api,host=b,status=500 total=1000i at 80m every 1m for 20m
-  - http_requests,service=web,host=c,status=200 total=0i..90000i every 1m for 100m
+  - http_requests,service=api,host=b,status=500 total=1000i at 80m every 1m for 40m
+  - http_requests,service=web,host=c,status=200 total=0i..108000i every 1m for 120m
   alerts:
   - alert: CRITICAL slo-burn/api at 1h17m30s
     message: 'api: 10.0% of requests fail'
-  - OK slo-burn/api at 1h24m30s
+  # The slow burn is unknown until its 30 minutes rule it out.
+  - OK slo-burn/api at 1h49m30s
 
 - name: a slow burn is a warning
   points:

@@ -80,7 +80,7 @@ impl Expression {
         let mut reason = Undecided::Failed;
         let result = self.run_condition(point, context, out, |env| {
             let result = self.code.decide(state, &scope(point), env);
-            if matches!(result, Ok(None)) {
+            if matches!(result, Ok(None) | Err(EvalError::Unknown)) {
                 reason = Undecided::Unknown;
             }
             result
