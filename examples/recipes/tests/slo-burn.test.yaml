@@ -13,7 +13,7 @@ tests:
   - alert: CRITICAL slo-burn/api at 1h17m30s
     message: 'api: 10.0% of requests fail'
   # The slow burn is unknown until its 30 minutes rule it out.
-  - OK slo-burn/api at 1h49m30s
+  - OK slo-burn/api at 1h48m30s
 
 - name: a slow burn is a warning
   points:
