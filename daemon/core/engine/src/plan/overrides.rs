@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use model::Str;
-use tick::ast::Program;
+use tick::ast::{Expr, ExprKind, Program};
 use tick::{Lambda, Var};
 
 use super::builder::{LoggedCall, PlanBuilder};
@@ -145,6 +145,9 @@ impl Original<'_> {
         if let Some(name) = vars.keys().find(|name| !declared.contains_key(*name)) {
             return Err(tick::unknown_var(name, declared.keys().map(String::as_str)));
         }
+        if let Some(name) = vars.keys().find(|name| !self.uses_var(name)) {
+            return Err(format!("var {name}: the script declares it, but never uses it"));
+        }
         self.changes(vars).map_err(|error| {
             let alone = |(name, var): (&String, &Var)| {
                 let why = self.changes(&[(name.clone(), var.clone())].into()).err()?;
@@ -152,6 +155,11 @@ impl Original<'_> {
             };
             vars.iter().find_map(alone).unwrap_or(error)
         })
+    }
+
+    fn uses_var(&self, name: &str) -> bool {
+        let mut all = self.program.expressions().flat_map(Expr::walk);
+        all.any(|expr| matches!(&expr.kind, ExprKind::Identifier(used) if **used == *name))
     }
 
     fn changes(&self, vars: &BTreeMap<String, Var>) -> Result<Changes, String> {

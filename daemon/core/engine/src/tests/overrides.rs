@@ -167,6 +167,7 @@ fn any_other_override_is_refused_with_the_reason() {
         (SCRIPT, "host=a: least=1", "var least: it changes .where() of the from on line 11"),
         (windowed, "host=a: period=2m", "it changes .period() of the window"),
         (deadman, "host=a: interval=2m", "it changes deadman() on line 2"),
+        (&batch.replace("> crit", "> 1"), "host=a: crit=2", "var crit: the script declares it"),
         (batch, "path=a: crit=2", "isn't grouped by \"path\""),
     ] {
         let error = plan_with(script, &["host=z:", text]).expect_err(text);
