@@ -54,12 +54,13 @@ fn the_recipes_page_quotes_every_recipe_and_their_tests_pass() {
     assert_eq!(page.matches("```js\n").count(), recipes.len());
 
     let said = run_tests(&path("examples/recipes"));
-    assert!(said.contains("\n35 passed in "), "{said}");
+    assert!(said.starts_with("35 passed in "), "{said}");
     for recipe in recipes {
         let script = read(&format!("examples/recipes/tasks/{recipe}.tick"));
         let quote = format!("```js\n// tasks/{recipe}.tick\n{script}```");
         assert!(page.contains(&quote), "docs/recipes.md must contain:\n{quote}");
-        assert!(said.contains(&format!("tests/{recipe}.test.yaml")), "{recipe} has no tests");
+        let tests = path(&format!("examples/recipes/tests/{recipe}.test.yaml"));
+        assert!(tests.is_file(), "{recipe} has no tests");
     }
 }
 
