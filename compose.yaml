@@ -1,5 +1,5 @@
 # A complete site: Telegraf, InfluxDB, and three members that run the rules of library/.
-# Run `docker compose up`, and open http://localhost:9092/. docs/docker.md has the next steps.
+# Run `docker compose up`, and open http://localhost:9092/. docs/install.md has the next steps.
 name: kapacitor
 
 x-image: &image

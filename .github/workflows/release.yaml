@@ -18,7 +18,7 @@ jobs:
       - name: The image that builds the programs is pinned
         run: |
           [[ $BUILD_IMAGE =~ @sha256:[0-9a-f]{64}$ ]] ||
-            { echo "Set the repository's variable BUILD_IMAGE to rust:bookworm@sha256:DIGEST, as docs/release.md describes."; exit 1; }
+            { echo "Set the repository's variable BUILD_IMAGE to rust:bookworm@sha256:DIGEST, as release/README.md describes."; exit 1; }
       - uses: actions/checkout@08c6903cd8c0fde910a37f88322edcfb5dd907a8 # v5.0.0
         with:
           fetch-depth: 0 # the upgrade test builds the previous release
@@ -37,7 +37,7 @@ jobs:
   # Takes only the files of the release from the build, and runs none of them. It uses no image.
   publish:
     needs: build
-    environment: release # docs/release.md says how to protect it
+    environment: release # release/README.md says how to protect it
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     permissions:

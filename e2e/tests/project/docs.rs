@@ -57,8 +57,15 @@ fn every_page_is_in_the_table_of_contents() {
 
 #[test]
 fn links_between_pages_resolve() {
-    let folders =
-        ["", "docs", "docs/decisions", "library", "charts/kapacitor", "charts/kapacitor-operator"];
+    let folders = [
+        "",
+        "docs",
+        "docs/decisions",
+        "library",
+        "release",
+        "charts/kapacitor",
+        "charts/kapacitor-operator",
+    ];
     let pages = folders.into_iter().flat_map(|folder| files::directly_in(folder, "md"));
     for page in pages {
         let text = std::fs::read_to_string(&page).expect("readable");

@@ -19,7 +19,7 @@ const HEAD: &str = "# Member metrics
 
 <!-- Generated from daemon/server/web/src/api/metrics.rs; `make generated` rewrites it. -->
 
-Each member exposes these Prometheus metrics at `/metrics` on port 9092. A metric with labels may be absent until it has something to count. To find out which ones to watch, see [Monitor a cluster](monitoring.md).
+Each member exposes these Prometheus metrics at `/metrics` on port 9092. A metric with labels may be absent until it has something to count. To find out which ones to watch, see [Monitor a cluster](alerts.md).
 
 | Metric | Type | Labels | Description |
 |---|---|---|---|
@@ -45,13 +45,13 @@ fn generated_list_of_metrics_is_fresh() {
 #[test]
 fn the_metrics_to_watch_exist() {
     let declared = declared();
-    let page = read("docs/monitoring.md");
+    let page = read("docs/alerts.md");
     let rows = page.lines().filter(|line| line.starts_with("| `"));
     let words = rows.flat_map(|row| row.split(['`', '{']));
     let names: Vec<&str> = words.filter(|word| word.starts_with("kapacitor_")).collect();
     assert!(names.len() > 20, "the table was found");
     for name in names {
-        assert!(declared.contains_key(name), "docs/monitoring.md: there is no metric {name}");
+        assert!(declared.contains_key(name), "docs/alerts.md: there is no metric {name}");
     }
 }
 

@@ -4,7 +4,7 @@
 //! 1. Copy `kind/slack.rs`. Its table declares the options for scripts and topic handlers, and
 //!    its section of `kapacitor.conf`. `render` is a pure function.
 //! 2. Add the module and its static to the lists below.
-//! 3. Document it in `docs/handlers.md` and `docs/receivers.md`, and run `make generated`.
+//! 3. Document it in `docs/handlers.md`, and run `make generated`.
 //! 4. For a new protocol, add a [`HandlerRequest`] and send it in
 //!    `daemon/server/dataplane/src/output/deliver`.
 

@@ -1,5 +1,5 @@
 //! The format of a test file: a script, its input, and the expected output. See
-//! `docs/test-files.md`.
+//! `docs/testing-rules.md`.
 
 use std::collections::BTreeMap;
 use std::fmt;

@@ -523,7 +523,7 @@ fn the_page_of_the_docs_can_be_followed() {
 
 #[test]
 fn the_examples_of_the_reference_are_valid() {
-    let page = std::fs::read_to_string(root().join("docs/test-files.md")).expect("the page");
+    let page = std::fs::read_to_string(root().join("docs/testing-rules.md")).expect("the page");
     assert!(page.contains("```yaml\n"), "the page has examples");
     for rest in page.split("```yaml\n").skip(1) {
         let (block, _) = rest.split_once("```").expect("its end");
@@ -534,7 +534,7 @@ fn the_examples_of_the_reference_are_valid() {
 
 #[test]
 fn every_key_is_documented() {
-    let page = std::fs::read_to_string(root().join("docs/test-files.md")).expect("the page");
+    let page = std::fs::read_to_string(root().join("docs/testing-rules.md")).expect("the page");
     for file in ["zzzzzzzzzz: 1", "script: x\ntests:\n- zzzzzzzzzz: 1"] {
         let mistake = Suite::read(file).expect_err("an unknown key").text;
         let known: Vec<_> = mistake.split('`').skip(3).step_by(2).collect();

@@ -375,7 +375,7 @@ fn missing_tasks(seen: &Observation<'_>) -> Vec<Symptom> {
 }
 
 fn losses(seen: &Observation<'_>) -> Vec<Symptom> {
-    let remedy = "see docs/monitoring.md for the metric that counts them";
+    let remedy = "see docs/alerts.md for the metric that counts them";
     let found = seen.losses.iter().map(|Loss { what, lost, why }| {
         let text = format!("{lost} {what} were lost, most recently within the last hour: {why}");
         Symptom { count: *lost, ..symptom(what, text, remedy) }
