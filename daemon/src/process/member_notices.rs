@@ -133,6 +133,9 @@ impl MemberNotices {
                 RegisterKey::Template { id } => {
                     ("removed-templates", id.to_string(), shared::as_template(text))
                 }
+                RegisterKey::Inhibition { id } => {
+                    ("removed-inhibitions", id.to_string(), Some(text.to_string()))
+                }
                 RegisterKey::Deletion { .. }
                 | RegisterKey::Silence { .. }
                 | RegisterKey::Acknowledgement { .. }

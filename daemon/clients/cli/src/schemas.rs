@@ -6,6 +6,7 @@
 //! `kapacitor/test/schema.rs`.
 
 mod handler;
+mod inhibition;
 mod silence;
 mod task;
 

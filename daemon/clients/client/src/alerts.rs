@@ -22,7 +22,7 @@ pub enum AlertState {
     Silenced,
     /// It waits because of `.for()`.
     Pending,
-    /// It began while another alert inhibited it, so it is in no topic.
+    /// Another alert inhibits it. If it began under `.inhibit()`, it is in no topic.
     Inhibited,
     /// It has recovered in the last day.
     Recovered,
@@ -51,12 +51,15 @@ pub struct Alert {
     pub topic: Str,
     pub task: Str,
     pub tags: BTreeMap<Str, Str>,
-    /// Empty for a pending or inhibited alert.
+    /// Empty for an alert that is in no topic.
     pub message: Str,
     /// When a pending alert fires at the earliest.
     pub due: Option<String>,
     pub silenced_until: Option<String>,
     pub acknowledged_by: Option<Str>,
+    /// The cause and the inhibition rule, if a rule inhibits it.
+    #[serde(default)]
+    pub inhibited_by: Option<Str>,
     /// Set if the alert is firing, although its points have stopped.
     pub no_data_since: Option<String>,
 }
@@ -78,7 +81,7 @@ impl AlertState {
         Self::Recovered,
     ];
 
-    /// True for the states of alerts that are in no topic, so that only their task knows them.
+    /// True for the states of alerts that may be in no topic, so that only their task knows them.
     pub fn is_held(self) -> bool {
         matches!(self, Self::Pending | Self::Inhibited)
     }

@@ -1,6 +1,7 @@
 //! A folder of definitions, as the load directory and `kapacitor apply` have it: its layout, and
 //! what its files mean.
 
+mod inhibition;
 mod silence;
 mod stray;
 mod walk;
@@ -13,6 +14,7 @@ use notify::HandlerError;
 use serde::Deserialize as _;
 use serde_json::{Map, Value as Json, json};
 
+pub use self::inhibition::{INHIBITION_KEYS, inhibition_from_fields, parse_inhibition};
 pub use self::silence::{NEEDS_SET, SILENCE_KEYS, SilenceFile, parse_silence};
 pub use self::stray::{Stray, strays, unread_files};
 pub use self::walk::{Unreadable, confine, walk};
@@ -24,16 +26,18 @@ pub const TEMPLATES: &str = "templates";
 pub const TASKS: &str = "tasks";
 pub const HANDLERS: &str = "handlers";
 pub const SILENCES: &str = "silences";
+pub const INHIBITIONS: &str = "inhibitions";
 
 /// The file that holds the name of the set.
 pub const SET_FILE: &str = "set-name";
 
 /// The subfolders, and the extensions of the files that are read from them, in any case.
-pub const SUBFOLDERS: [(&str, &[&str]); 4] = [
+pub const SUBFOLDERS: [(&str, &[&str]); 5] = [
     (TEMPLATES, &["tick"]),
     (TASKS, &["tick", "yaml", "yml", "json"]),
     (HANDLERS, &["yaml", "yml", "json"]),
     (SILENCES, &["yaml", "yml", "json"]),
+    (INHIBITIONS, &["yaml", "yml", "json"]),
 ];
 
 /// True if the subfolder takes files with the extension of `file`.

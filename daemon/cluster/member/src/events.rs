@@ -22,6 +22,7 @@ mod forwarding;
 mod group_messages;
 mod handler_changes;
 mod history_records;
+mod inhibition_rules;
 mod introductions;
 mod journal;
 mod local_tasks;
@@ -218,6 +219,9 @@ impl Events {
 
     /// Runs de-duplication and delivery until both are idle. Returns true if either did anything.
     pub(crate) fn pump(&mut self) -> bool {
+        if self.order.inhibition_rules.is_outdated() {
+            self.reindex_inhibitions();
+        }
         let mut was_busy = false;
         loop {
             if let Some(output) = self.dedup.poll_output() {

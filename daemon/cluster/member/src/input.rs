@@ -156,7 +156,7 @@ pub enum Confirmation {
     Replaced,
 }
 
-/// The file that a topic handler is loaded from.
+/// The file that a topic handler or an inhibition rule is loaded from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct HandlerFile {
     /// Hash of its content.
@@ -301,6 +301,8 @@ pub enum Command {
     /// Shares tasks, templates, silences or settings with all members. Values are JSON; `None`
     /// deletes.
     Share(Vec<(RegisterKey, Option<Str>)>),
+    /// Shares a definition from a load directory. It's skipped in the same cases as a handler.
+    ShareFile { key: RegisterKey, value: Str, file: HandlerFile },
     /// Saves registers and the daemon's own `rows` in one transaction, or nothing if a register is
     /// refused. The registers have no effect until they are activated, which must also follow
     /// [`crate::CommandError::Unsaved`].

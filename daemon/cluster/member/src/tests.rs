@@ -13,6 +13,7 @@ mod future;
 mod handler_changes;
 mod handover;
 mod history_records;
+mod inhibition_rules;
 mod limits;
 mod membership;
 mod model;

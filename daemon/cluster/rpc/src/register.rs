@@ -42,6 +42,8 @@ pub enum RegisterKey {
     User { name: Str },
     /// A generated token that can only write points. The id is no secret.
     WriteToken { id: Str },
+    /// An inhibition rule.
+    Inhibition { id: Str },
     /// A kind of a later release. The member stores it and passes it on, but does not use it.
     Unknown { kind: Str, name: Arc<[Str]> },
 }
@@ -61,6 +63,7 @@ impl From<RegisterKey> for KindAndName {
             RegisterKey::Acknowledgement { alert } => ("acknowledgement".into(), [alert].into()),
             RegisterKey::User { name } => ("user".into(), [name].into()),
             RegisterKey::WriteToken { id } => ("write-token".into(), [id].into()),
+            RegisterKey::Inhibition { id } => ("inhibition".into(), [id].into()),
             RegisterKey::Unknown { kind, name } => (kind, name),
         }
     }
@@ -78,6 +81,7 @@ impl From<KindAndName> for RegisterKey {
             ("acknowledgement", [alert]) => Self::Acknowledgement { alert: alert.clone() },
             ("user", [user]) => Self::User { name: user.clone() },
             ("write-token", [id]) => Self::WriteToken { id: id.clone() },
+            ("inhibition", [id]) => Self::inhibition(id),
             _ => Self::Unknown { kind, name },
         }
     }
@@ -94,6 +98,10 @@ impl RegisterKey {
 
     pub fn task(id: &str) -> Self {
         Self::Task { id: id.into() }
+    }
+
+    pub fn inhibition(id: &str) -> Self {
+        Self::Inhibition { id: id.into() }
     }
 
     pub fn template_id(&self) -> Option<&Str> {
@@ -128,6 +136,7 @@ impl fmt::Display for RegisterKey {
             Self::Acknowledgement { alert } => write!(f, "acknowledgement of {alert}"),
             Self::User { name } => write!(f, "user {name}"),
             Self::WriteToken { id } => write!(f, "write token {id}"),
+            Self::Inhibition { id } => write!(f, "inhibition {id}"),
             Self::Unknown { kind, name } => write!(f, "{kind} {}", name.join("/")),
         }
     }

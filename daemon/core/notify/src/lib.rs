@@ -7,8 +7,8 @@
 //!
 //! 1. [`route()`] decides which handlers of the topic match ([`Verdict`]).
 //! 2. [`Publisher`] decides which other topics get the event, or a summary ([`Unpublished`]).
-//! 3. For a handler without `notify`, [`release`] decides whether a [`Silence`] holds the event
-//!    back, and what is sent when that ends ([`ReleaseReason`]).
+//! 3. For a handler without `notify`, [`release`] decides whether a [`Silence`] or an
+//!    [`InhibitionRule`] holds the event back, and what is sent when that ends ([`ReleaseReason`]).
 //!
 //!    For a handler with `notify`, [`Reporter`] finds the event's group, and decides when a message
 //!    is due, by fallback, inhibition, silences, hours, acknowledgements and timers
@@ -42,6 +42,8 @@ mod publish;
 // Stage 3
 mod acknowledgement;
 mod calendar;
+mod inhibition;
+mod muting;
 mod reporter;
 mod silence;
 
@@ -68,6 +70,8 @@ pub use history::activity::{Activity, ActivityQuery, EditVerb, RuleEdit};
 pub use history::incident::{Incident, IncidentQuery, IncidentScope};
 pub use history::{AlertRecord, AlertUpdate, DeliveryRecord, DeliveryState, History, HistoryQuery};
 pub use incidents::kept_open_by;
+pub use inhibition::{InhibitedBy, InhibitionRule, InhibitionRules, InvalidInhibition};
+pub use muting::Muting;
 pub use policy::{InvalidPolicy, Policy};
 pub use publish::{CollectedEvent, Publisher, Unpublished};
 pub use receiver::{Destination, keeps_incidents};
@@ -77,7 +81,8 @@ pub use reporter::{
 };
 pub use route::{Route, Verdict, is_unrouted, route};
 pub use selector::{
-    Contradiction, Field, InvalidMatcher, InvalidSelector, Matcher, Matchers, Mismatch, Selector,
+    Contradiction, Field, InvalidMatcher, InvalidSelector, LabelMatcher, Matcher, Matchers,
+    Mismatch, Selector,
 };
 pub use silence::edit::{EditedSilence, SilenceEdit};
 pub use silence::release::{Release, ReleaseReason, refresh_held, release};

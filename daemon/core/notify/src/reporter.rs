@@ -78,6 +78,7 @@ pub struct Facts<'a> {
     pub now: Time,
     pub handlers: &'a Handlers,
     pub inhibitions: &'a Inhibitions,
+    pub inhibition_rules: &'a crate::InhibitionRules,
     pub silences: &'a Silences,
     pub acknowledgements: &'a Acknowledgements,
     /// The last state of an id in a topic, as an event.
@@ -96,6 +97,14 @@ pub enum ReporterOutput {
     Save(SavedAlert),
     /// An alert has ended before a message about it was due.
     NeverDue { handler: Str, event: Arc<Event> },
+}
+
+impl Facts<'_> {
+    /// Names the alert that inhibits this one, by `.inhibit()` or by a rule.
+    fn inhibited_by(&self, event: &Event) -> Option<Str> {
+        let by_rule = || Some(self.inhibition_rules.cause_of(event)?.to_string().into());
+        self.inhibitions.cause_of(event).map(Str::from).or_else(by_rule)
+    }
 }
 
 impl Default for Reporter {
@@ -203,6 +212,15 @@ impl Reporter {
         for key in std::mem::take(&mut self.inhibitable) {
             let Some(group) = self.groups.get_mut(&key) else { continue };
             group.wake_by(now.plus(delay).plus(check_delay(group)), key, &mut self.timers);
+        }
+    }
+
+    /// Call this for each result of [`crate::InhibitionRules::poll_changed`].
+    pub fn inhibition_changed(&mut self, now: Time, topic: &str, id: &str) {
+        let all = self.handlers.get(topic).into_iter().flat_map(BTreeMap::values);
+        for key in all.filter_map(|tracked| tracked.group_of.get(id)) {
+            let group = self.groups.get_mut(key).expect("a candidate keeps its group");
+            group.wake_by(now.plus(check_delay(group)), *key, &mut self.timers);
         }
     }
 

@@ -1,5 +1,7 @@
 //! Selects alerts for lists, the history, silences, acknowledgements, ending and handlers.
 
+mod index;
+mod labels;
 mod matcher;
 mod matchers;
 mod mismatch;
@@ -20,9 +22,12 @@ use alert::{CurrentAlert, Level};
 use model::Str;
 use serde::{Deserialize, Serialize};
 
+pub(crate) use self::index::MatcherIndex;
+pub use self::labels::LabelMatcher;
 pub use self::matcher::{Field, Matcher};
 pub use self::matchers::Matchers;
 pub use self::mismatch::Mismatch;
+pub(crate) use self::mismatch::with_subject;
 pub use self::mistakes::Contradiction;
 pub use self::syntax::InvalidMatcher;
 use self::syntax::MAX_VALUE;
@@ -98,6 +103,13 @@ pub(crate) struct Subject<'a> {
     pub(crate) id: &'a str,
     pub(crate) level: Level,
     pub(crate) tag: &'a dyn Fn(&str) -> Option<&'a Str>,
+}
+
+/// Calls `read` with what a selector sees of the alert.
+pub(crate) fn with_current<T>(alert: &CurrentAlert, read: impl FnOnce(Subject<'_>) -> T) -> T {
+    let CurrentAlert { topic, id, level, origin, .. } = alert;
+    let tag = &|name: &str| origin.alert_tags().get(name);
+    read(Subject { topic, task: &origin.task, id, level: *level, tag })
 }
 
 impl Selector {
@@ -225,10 +237,7 @@ impl Selector {
     /// Returns a test for the alerts that it matches. All calls share one limit on their work.
     pub fn matcher(&self) -> impl FnMut(&CurrentAlert) -> bool {
         let mut steps = MAX_STEPS;
-        move |CurrentAlert { topic, id, level, origin, .. }| {
-            let tag = &|name: &str| origin.alert_tags().get(name);
-            self.matches(Subject { topic, task: &origin.task, id, level: *level, tag }, &mut steps)
-        }
+        move |alert| with_current(alert, |alert| self.matches(alert, &mut steps))
     }
 
     /// Each comparison of characters takes one of `steps`. False if they run out.

@@ -7,12 +7,13 @@ pub(crate) mod set;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::ops::Range;
+use std::sync::Arc;
 
-use alert::{Body, Event, Level};
+use alert::{Body, CurrentAlert, Event, Level};
 use model::{Duration, Str, Time};
 use serde::{Deserialize, Serialize};
 
-use crate::selector::Subject;
+use crate::selector::{MatcherIndex, Subject, with_current, with_subject};
 use crate::{Calendar, InvalidPeriod, InvalidSelector, Selector};
 
 /// Maximum length of the id, the author and the comment, in characters.
@@ -166,21 +167,41 @@ pub(crate) mod time {
 }
 
 #[derive(Clone, Debug, Default)]
-pub struct Silences(BTreeMap<Str, (Silence, Calendar)>);
+pub struct Silences {
+    by_id: BTreeMap<Str, Arc<(Silence, Calendar)>>,
+    index: MatcherIndex<Arc<(Silence, Calendar)>>,
+}
 
 impl Silences {
     pub fn put(&mut self, id: &Str, silence: Silence) {
         let calendar = silence.calendar();
-        self.0.insert(id.clone(), (silence, calendar));
+        let entry = Arc::new((silence, calendar));
+        self.index.insert(id, entry.0.selector.required_values(), Arc::clone(&entry));
+        self.by_id.insert(id.clone(), entry);
     }
 
     pub fn remove(&mut self, id: &str) {
-        self.0.remove(id);
+        self.by_id.remove(id);
+        self.index.remove(id);
     }
 
     /// All silences, sorted by id.
     pub fn iter(&self) -> impl Iterator<Item = &Silence> {
-        self.0.values().map(|(silence, _)| silence)
+        self.by_id.values().map(|entry| &entry.0)
+    }
+
+    /// The latest end of the silences that match a firing alert now.
+    pub fn end_for_alert(&self, alert: &CurrentAlert, now: Time) -> Option<Time> {
+        let is_active = |range: &Range<Time>| now < range.end;
+        with_current(alert, |alert| self.holding(alert, now, &is_active).map(|(_, end)| end).max())
+    }
+
+    /// The IDs of the silences that match the state of a firing alert now.
+    pub fn ids_for(&self, state: &Event, now: Time) -> Vec<String> {
+        let is_active = |range: &Range<Time>| now < range.end;
+        with_subject(state, |alert| {
+            self.holding(alert, now, &is_active).map(|(silence, _)| silence.id.clone()).collect()
+        })
     }
 
     /// The latest end of the silences that hold back an event which has been waiting since `since`.
@@ -196,29 +217,50 @@ impl Silences {
         self.latest_end(event, now, |range| now < range.end)
     }
 
-    /// Looks at the last time range of each silence that matches an event, and returns the latest
-    /// end of those that `holds` accepts.
     fn latest_end(
         &self,
         event: &Event,
         now: Time,
         holds: impl Fn(&Range<Time>) -> bool,
     ) -> Option<Time> {
-        let mut steps = MAX_STEPS;
         let Body { id, level, data, .. } = &*event.body;
         // Otherwise a receiver would get the recovery of an alert that it never had.
         let level = if *level == Level::Ok { event.previous } else { *level };
         let tag = &|name: &str| data.alert_tags().get(name);
         let alert = Subject { topic: &event.topic, task: &data.task, id, level, tag };
-        self.0
-            .values()
+        self.holding(alert, now, &holds).map(|(_, end)| end).max()
+    }
+
+    /// The silences that match an alert, and whose last time range `holds` accepts. Each comes with
+    /// the end of that range.
+    fn holding(
+        &self,
+        alert: Subject<'_>,
+        now: Time,
+        holds: &impl Fn(&Range<Time>) -> bool,
+    ) -> impl Iterator<Item = (&Silence, Time)> {
+        let mut steps = MAX_STEPS;
+        self.index
+            .candidates(alert)
+            .map(Arc::as_ref)
             // Times come first, so that expired and future silences take no steps.
-            .filter(|(silence, _)| silence.begin <= now && holds(&(silence.begin..silence.end)))
-            .filter(|(silence, _)| silence.selector.matches(alert, &mut steps))
-            .filter_map(|(silence, calendar)| silence.latest(calendar, now))
-            .filter(&holds)
-            .map(|range| range.end)
-            .max()
+            .filter(move |(silence, _)| {
+                silence.begin <= now && holds(&(silence.begin..silence.end))
+            })
+            .filter(move |(silence, _)| silence.selector.matches(alert, &mut steps))
+            .filter_map(move |(silence, calendar)| {
+                Some((silence, silence.latest(calendar, now).filter(holds)?.end))
+            })
+    }
+}
+
+impl FromIterator<Silence> for Silences {
+    fn from_iter<I: IntoIterator<Item = Silence>>(all: I) -> Self {
+        let mut silences = Self::default();
+        for silence in all {
+            silences.put(&silence.id.as_str().into(), silence);
+        }
+        silences
     }
 }
 
@@ -238,7 +280,7 @@ mod tests {
         // A CRITICAL event of task `al` over `kiln,bay=a`.
         let mut event = event("cpu", "x:/dev/disk[2]", Level::Critical, 5);
         let gained_tags = [("dc".into(), "north".into())].into_iter().collect();
-        std::sync::Arc::make_mut(&mut event.body).data.gained_tags = gained_tags;
+        Arc::make_mut(&mut event.body).data.gained_tags = gained_tags;
         for (json, expect) in [
             (r#""topic": "cpu""#, true),
             (r#""topic": "c*", "task": "al", "alert": "?:/*[2]""#, true),

@@ -1,8 +1,8 @@
 //! Works out which receivers an event reaches, without delivering it.
 //!
 //! Inputs: [`Receivers::raise`] and [`Receivers::advance`]. Levels, matches, `publish`,
-//! `aggregate`, `notify` and silences are evaluated by the same code as in a member. The events
-//! that a member would send are returned instead.
+//! `aggregate`, `notify`, silences and inhibition rules are evaluated by the same code as in a
+//! member. The events that a member would send are returned instead.
 
 mod silenced;
 
@@ -15,8 +15,9 @@ use alert::{
 };
 use model::{Str, Time, nearest};
 use notify::{
-    Acknowledgement, Acknowledgements, Facts, Handler, HandlerError, Handlers, Publisher, Reporter,
-    ReporterOutput, Route, Silence, Silences, Unpublished, Verdict,
+    Acknowledgement, Acknowledgements, Facts, Handler, HandlerError, Handlers, InhibitionRule,
+    InhibitionRules, Muting, Publisher, Reporter, ReporterOutput, Route, Silence, Silences,
+    Unpublished, Verdict,
 };
 use receiver::{HandlerKind, KINDS, Work};
 
@@ -30,6 +31,7 @@ pub struct Receivers {
     reporter: Reporter,
     acknowledgements: Acknowledgements,
     silences: Silences,
+    inhibition_rules: InhibitionRules,
     held: HeldEvents,
     mistakes: Vec<String>,
 }
@@ -70,6 +72,7 @@ impl Receivers {
             reporter,
             acknowledgements: Acknowledgements::default(),
             silences: Silences::default(),
+            inhibition_rules: InhibitionRules::default(),
             held: HeldEvents::default(),
             mistakes: Vec::new(),
         })
@@ -108,9 +111,11 @@ impl Receivers {
             let state = self.topics.last_event(&topic, body.key(), Position::FIRST);
             let state = state.expect("the topic has just refreshed it");
             let reading = state.body.reading.as_ref().expect("a refresh leaves a reading");
+            let muting =
+                Muting { silences: &self.silences, inhibition_rules: &self.inhibition_rules };
             for handler in self.handlers.for_topic(&topic) {
                 let key = (handler.name(), body.key().clone());
-                self.held.refresh(now, &self.silences, &key, reading, &mut sent);
+                self.held.refresh(now, muting, &key, reading, &mut sent);
             }
             if refreshed == Refreshed::TrueLevel {
                 self.report(now, |reporter, facts| reporter.observe(facts, &state));
@@ -133,7 +138,9 @@ impl Receivers {
             let Some(due) = timeouts.into_iter().flatten().min().filter(|due| *due <= now) else {
                 return sent;
             };
-            self.held.handle_timeout(due, &self.silences, &mut sent);
+            let muting =
+                Muting { silences: &self.silences, inhibition_rules: &self.inhibition_rules };
+            self.held.handle_timeout(due, muting, &mut sent);
             self.publisher.handle_timeout(&mut self.handlers, due);
             self.collect_published(due, &mut sent);
             self.send_due_messages(due, &mut sent);
@@ -156,6 +163,11 @@ impl Receivers {
         self.silences.put(&silence.id.as_str().into(), silence);
     }
 
+    /// Adds an inhibition rule. Call it before the first event.
+    pub fn add_inhibition_rule(&mut self, rule: InhibitionRule) {
+        self.inhibition_rules.set_rule(&rule.id.as_str().into(), Some(rule));
+    }
+
     /// Returns the errors of `match` expressions since the last call.
     pub fn take_mistakes(&mut self) -> Vec<String> {
         std::mem::take(&mut self.mistakes)
@@ -166,6 +178,7 @@ impl Receivers {
         let facts = Facts {
             handlers: &self.handlers,
             inhibitions: self.topics.inhibitions(),
+            inhibition_rules: &self.inhibition_rules,
             now,
             silences: &self.silences,
             acknowledgements: &self.acknowledgements,
@@ -204,6 +217,10 @@ impl Receivers {
         if self.topics.inhibitions().version() != inhibitions_before {
             self.reporter.inhibitions_changed(now);
         }
+        self.inhibition_rules.observe(now, &event.topic, event.body.key(), Some(&event));
+        while let Some((topic, key)) = self.inhibition_rules.poll_changed() {
+            self.reporter.inhibition_changed(now, &topic, &key);
+        }
         self.report(now, |reporter, facts| reporter.observe(facts, &event));
         self.publisher.end_copies(&self.handlers, &self.topics, &event);
         if event.body.quiet {
@@ -214,23 +231,26 @@ impl Receivers {
             sent.push(Notification { at: now, event: Arc::clone(&event), receiver });
         }
         for Route { handler, verdict, .. } in notify::route(&self.handlers, &event) {
+            let muting =
+                Muting { silences: &self.silences, inhibition_rules: &self.inhibition_rules };
             let ends = before.as_ref().is_some_and(|before| handler.ends_incident(before, &event));
             match verdict {
                 _ if ends => {
                     let end = handler.outgoing(&event);
-                    self.held.pass(now, &self.silences, handler, &end, sent);
+                    self.held.pass(now, muting, handler, &end, sent);
                 }
                 Verdict::Matched if handler.policy().is_some() => {}
-                Verdict::Matched => self.held.pass(now, &self.silences, handler, &event, sent),
+                Verdict::Matched => self.held.pass(now, muting, handler, &event, sent),
                 Verdict::Filtered => {
                     let key = (handler.name(), event.body.key().clone());
                     let reading = Arc::new(Reading::from_body(&event.body));
-                    self.held.refresh(now, &self.silences, &key, &reading, sent);
+                    self.held.refresh(now, muting, &key, &reading, sent);
                 }
                 Verdict::MatchFailed(why) => self.note_mistake(&handler.name(), &why),
             }
         }
-        let is_silenced = self.silences.active_until(&event, now).is_some();
+        let muting = Muting { silences: &self.silences, inhibition_rules: &self.inhibition_rules };
+        let is_silenced = muting.holds(&event, now);
         for reason in self.publisher.publish(&mut self.handlers, now, &event, is_silenced) {
             if let Unpublished::MatchFailed(handler, why) = reason {
                 self.note_mistake(&handler, &why);

@@ -8,6 +8,7 @@
 pub mod apply;
 mod folder;
 pub mod handler;
+pub mod inhibition;
 pub mod load_directory;
 pub mod managed;
 pub mod notes;

@@ -15,6 +15,7 @@ pub(crate) mod handler_tests;
 pub(crate) mod history;
 pub(crate) mod incident;
 mod influxdb_query;
+pub(crate) mod inhibitions;
 mod json;
 mod link;
 mod list_filters;

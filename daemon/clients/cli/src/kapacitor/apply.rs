@@ -25,10 +25,9 @@ pub(crate) const COMMAND: Command = Command {
     name: "apply",
     arguments: "<directory>",
     about: "Deploys a directory of rules and handlers and prints the changes.\n\
-            Reads the templates, tasks, handlers and silences subdirectories. If any file is \
-            invalid, nothing\n\
-            is changed. To use silences or -prune, name this set of definitions in a file called \
-            set-name.\n\
+            Reads the templates, tasks, handlers, inhibitions and silences subdirectories.\n\
+            If any file is invalid, nothing is changed.\n\
+            To use silences or -prune, name this set of definitions in a file called set-name.\n\
             A silence of this set ends when its file is gone, even without -prune.\n\
             In a handler's options, ${NAME} is replaced with the value of KAPACITOR_SECRET_NAME, \
             or with the\n\
@@ -74,7 +73,7 @@ async fn run(call: Call) -> CommandResult {
     };
     if request.files.is_empty() && !is_on("allow-empty") {
         return Err(format!(
-            "{dir} has no definitions in templates, tasks, handlers or silences: check the path, or use -allow-empty"
+            "{dir} has no definitions in templates, tasks, handlers, inhibitions or silences: check the path, or use -allow-empty"
         )
         .into());
     }

@@ -1,4 +1,4 @@
-//! `kapacitor check PATH…`: finds the errors in scripts, task, handler and silence files, and
+//! `kapacitor check PATH…`: finds the errors in scripts, the other files of `apply`, and
 //! Kubernetes resources that no configuration can mend.
 //!
 //! A resource says what it is. For other files, the name of their folder does, as for
@@ -19,7 +19,9 @@ use std::sync::Arc;
 
 use anstyle::Style;
 use client::definition::{InvalidDefinition, TaskRequest};
-use client::folder::{self, HANDLERS, NEEDS_SET, SILENCES, TASKS, TEMPLATES, Unreadable};
+use client::folder::{
+    self, HANDLERS, INHIBITIONS, NEEDS_SET, SILENCES, TASKS, TEMPLATES, Unreadable,
+};
 use model::Dbrp;
 use tick::{Diagnostic, Var};
 
@@ -32,10 +34,10 @@ use crate::{dates, file};
 pub(crate) const COMMAND: Command = Command {
     name: "check",
     arguments: "<files or directories>",
-    about: "Checks TICKscripts, task, handler and silence files, and Kubernetes resources without \
-            a server.\n\
+    about: "Checks TICKscripts, the other files of apply, and Kubernetes resources without a \
+            server.\n\
             Searches directories for .tick files, the other files that apply would read, and\n\
-            files that contain a KapacitorTask, KapacitorTemplate or KapacitorHandler.\n\
+            files that contain resources such as a KapacitorTask or a KapacitorHandler.\n\
             Prints the first error in each file or resource, and exits with code 1 if there are \
             any errors.",
     flags: &[],
@@ -162,6 +164,9 @@ impl Checker {
             }
             Some((root, TASKS)) => self.check_task(source, &root),
             Some((root, SILENCES)) => self.check_silence(source, &root),
+            Some((root, INHIBITIONS)) => {
+                self.check_inhibition(source, &root).map_err(|error| source.error(error))
+            }
             // No line is shown, because it may contain a secret.
             Some((root, _)) => self.check_handler(source, &root).map_err(|error| {
                 error_excerpt::headline(&source.name, &error_position::locate(&source.text, error))
@@ -175,7 +180,7 @@ impl Checker {
             }
             None => Err(format!(
                 "{}: expected a .tick file, Kubernetes resources, or a YAML or JSON file in a \
-                 directory named {TASKS}, {HANDLERS} or {SILENCES}",
+                 directory named {TASKS}, {HANDLERS}, {INHIBITIONS} or {SILENCES}",
                 source.name
             )),
         }
@@ -244,6 +249,16 @@ impl Checker {
         let advice = file.silence.selector.matchers.iter().filter_map(notify::Matcher::advice);
         self.notes.extend(advice.chain(over).map(|note| format!("{}: {note}", source.name)));
         Ok(())
+    }
+
+    fn check_inhibition(
+        &mut self,
+        source: &Source<'_>,
+        root: &Path,
+    ) -> Result<(), InvalidDefinition> {
+        let rule = folder::parse_inhibition(source.path, &source.text)?;
+        self.notes.extend(rule.advice().map(|note| format!("{}: {note}", source.name)));
+        self.define(source, root, INHIBITIONS, rule.id)
     }
 
     /// Fails if another file of the folder has the same id.

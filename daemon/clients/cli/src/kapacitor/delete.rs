@@ -7,8 +7,8 @@ use crate::command::{Call, Command, CommandResult, Failure, Output};
 
 pub(crate) const COMMAND: Command = Command {
     name: "delete",
-    arguments: "(tasks|templates|recordings|replays|topics|handlers|topic-handlers|alerts) <ID or pattern>...",
-    about: "Deletes tasks, templates, recordings, replays, topics or handlers.\n\
+    arguments: "(tasks|templates|recordings|replays|topics|handlers|topic-handlers|inhibitions|alerts) <ID or pattern>...",
+    about: "Deletes tasks, templates, recordings, replays, topics, handlers or inhibition rules.\n\
             For handlers or topic-handlers, pass the topic first: kapacitor delete handlers cpu \
             'slack*'\n\
             For alerts, see: kapacitor help delete alerts",
@@ -35,7 +35,7 @@ async fn run(call: Call) -> CommandResult {
             (vec!["alerts", "topics", topic, "handlers"], rest)
         }
         ["topics", rest @ ..] => (vec!["alerts", "topics"], rest),
-        [kind @ ("tasks" | "templates" | "recordings" | "replays"), rest @ ..] => {
+        [kind @ ("tasks" | "templates" | "recordings" | "replays" | "inhibitions"), rest @ ..] => {
             (vec![*kind], rest)
         }
         [kind, ..] => {
@@ -50,7 +50,9 @@ async fn run(call: Call) -> CommandResult {
     let mut notes = Vec::new();
     for pattern in patterns {
         let items: Vec<Item> = match path[..] {
-            [collection] => client.list(collection, pattern, &["link"]).await?,
+            [collection] if collection != "inhibitions" => {
+                client.list(collection, pattern, &["link"]).await?
+            }
             _ => client.get_list(&path, &[("pattern", pattern)]).await?,
         };
         if items.is_empty() {

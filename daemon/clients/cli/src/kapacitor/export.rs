@@ -11,7 +11,8 @@ use alert::{HandlerMatch, REDACTED};
 use client::task::{Task, Template, Var};
 use client::{Client, HandlerSpec};
 use model::Duration;
-use notify::{Matcher, Matchers, Silence};
+use notify::{InhibitionRule, Matcher, Matchers, Silence};
+use serde::de::DeserializeOwned;
 use serde_json::{Map, Value as Json, json};
 
 use crate::command::{Call, Command, CommandResult, Failure, Output};
@@ -21,7 +22,7 @@ use crate::flags::Flag;
 pub(crate) const COMMAND: Command = Command {
     name: "export",
     arguments: "[directory]",
-    about: "Exports all templates, tasks and topic handlers.\n\
+    about: "Exports all templates, tasks, topic handlers and inhibition rules.\n\
             Writes them to a new directory for `kapacitor apply`, or prints them as Kubernetes \
             resources.\n\
             A directory also gets the silences that were deployed from files.\n\
@@ -59,6 +60,7 @@ struct Definitions {
     templates: Vec<Template>,
     tasks: Vec<Task>,
     handlers: Vec<HandlerSpec>,
+    inhibitions: Vec<InhibitionRule>,
     /// The silences of sets that haven't ended. Others are temporary, and don't belong in Git.
     silences: Vec<Silence>,
 }
@@ -87,16 +89,24 @@ impl Definitions {
             all.tasks.push(task);
         }
         all.handlers = client.all_handlers().await?;
-        all.silences = match client.get_list(&["silences"], &[]).await {
-            // The original has no silences.
-            Err(client::Error::Refused { status: 404, .. } | client::Error::NotTheApi { .. }) => {
-                Vec::new()
-            }
-            result => result?,
-        };
+        all.inhibitions = list_if_known(client, "inhibitions").await?;
+        all.silences = list_if_known(client, "silences").await?;
         let now = dates::now();
         all.silences.retain(|silence| silence.in_set().is_some() && now < silence.end);
         Ok(all)
+    }
+}
+
+/// Lists a kind of definition that the original, or an earlier release, doesn't have.
+async fn list_if_known<T: DeserializeOwned>(
+    client: &Client,
+    kind: &str,
+) -> Result<Vec<T>, Failure> {
+    match client.get_list(&[kind], &[]).await {
+        Err(client::Error::Refused { status: 404, .. } | client::Error::NotTheApi { .. }) => {
+            Ok(Vec::new())
+        }
+        result => Ok(result?),
     }
 }
 
@@ -113,6 +123,9 @@ fn resources(all: Definitions) -> Output {
     }
     for handler in all.handlers {
         export.handler(handler);
+    }
+    for rule in all.inhibitions {
+        export.inhibition(rule);
     }
     if !all.silences.is_empty() {
         export.notes.push("skipped the silences, because they have no kind of resource".to_owned());
@@ -174,6 +187,23 @@ impl Export {
             spec["notify"] = notify.into();
         }
         self.print("KapacitorHandler", &name, spec);
+    }
+
+    fn inhibition(&mut self, rule: InhibitionRule) {
+        let name = self.name("KapacitorInhibition", &rule.id);
+        let mut renamed = |side: &Matchers| -> Json {
+            side.iter()
+                .map(|matcher| self.rename_task_in_matcher(&name, &matcher.to_string()))
+                .collect()
+        };
+        let mut spec = json!({"source": renamed(&rule.source), "target": renamed(&rule.target)});
+        if !rule.equal.is_empty() {
+            spec["equal"] = rule.equal.into();
+        }
+        if !rule.comment.is_empty() {
+            spec["comment"] = rule.comment.into();
+        }
+        self.print("KapacitorInhibition", &name, spec);
     }
 
     /// Gives the task in `alertname=CPU` its new name. Other matchers of tasks get a note.

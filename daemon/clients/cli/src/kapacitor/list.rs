@@ -14,8 +14,8 @@ use crate::table::{left, right};
 
 pub(crate) const COMMAND: Command = Command {
     name: "list",
-    arguments: "(tasks|rules|templates|recordings|replays|topics|handlers|topic-handlers|service-tests|alerts|silences) [ID or pattern]...",
-    about: "Lists tasks, templates, recordings, replays, topics, handlers or services.\n\
+    arguments: "(tasks|rules|templates|recordings|replays|topics|handlers|topic-handlers|inhibitions|service-tests|alerts|silences) [ID or pattern]...",
+    about: "Lists tasks, templates, recordings, replays, topics, handlers, inhibition rules or services.\n\
             `rules` is an alias for `tasks`. `handlers` is like `topic-handlers`, but also shows \
             matchers.\n\
             For handlers or topic-handlers, the first pattern selects topics and the others \
@@ -30,7 +30,7 @@ pub(crate) const SILENCES: Command = Command { name: "list silences", ..silence:
 
 /// The kinds as messages name them.
 const KINDS: &str = "'tasks', 'templates', 'recordings', 'replays', 'topics', 'handlers', \
-                     'topic-handlers', 'service-tests', 'rules', 'alerts' or 'silences'";
+                     'topic-handlers', 'inhibitions', 'service-tests', 'rules', 'alerts' or 'silences'";
 
 async fn run(call: Call) -> CommandResult {
     let arguments = call.arguments();
@@ -56,6 +56,7 @@ async fn run(call: Call) -> CommandResult {
                 [spec.topic, spec.id, spec.kind]
             }))
         }
+        "inhibitions" => inhibitions(&call, &client, patterns).await,
         "service-tests" => {
             let found = find_all(patterns, async |pattern| client.services(pattern).await).await?;
             Ok(call
@@ -157,6 +158,16 @@ async fn topics(call: &Call, client: &Client, patterns: &[&str]) -> CommandResul
     let columns = [left("ID", 3), left("Level", 9), right("Collected", 10)];
     Ok(call.show_list("topics", found, columns, |topic| {
         [topic.id, topic.level.to_string(), topic.collected.to_string()]
+    }))
+}
+
+async fn inhibitions(call: &Call, client: &Client, patterns: &[&str]) -> CommandResult {
+    let find =
+        async |pattern: &str| client.get_list(&["inhibitions"], &[("pattern", pattern)]).await;
+    let found: Vec<notify::InhibitionRule> = find_all(patterns, find).await?;
+    let columns = [left("ID", 3), left("Source", 7), left("Target", 7), left("Equal", 0)];
+    Ok(call.show_list("inhibitions", found, columns, |rule| {
+        [rule.id, rule.source.to_string(), rule.target.to_string(), rule.equal.join(",")]
     }))
 }
 

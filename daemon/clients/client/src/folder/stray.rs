@@ -6,7 +6,9 @@ use std::path::{Path, PathBuf};
 
 use serde_yaml::Value as Yaml;
 
-use super::{HANDLERS, SILENCES, SUBFOLDERS, TASKS, TEMPLATES, is_test, list, takes, walk};
+use super::{
+    HANDLERS, INHIBITIONS, SILENCES, SUBFOLDERS, TASKS, TEMPLATES, is_test, list, takes, walk,
+};
 use crate::yaml::{self, Limit};
 use crate::{document, json, text_file};
 
@@ -41,6 +43,7 @@ enum Content {
     Task,
     Handler,
     Silence,
+    Inhibition,
 }
 
 /// Returns the stray files in and below a folder of definitions, sorted.
@@ -121,6 +124,13 @@ impl Content {
         if text("topic").is_some() && text("kind").is_some() {
             return Some(Self::Handler);
         }
+        let is_list = |key: &str| document.get(key).is_some_and(Yaml::is_sequence);
+        let has_matcher = |key: &str| {
+            is_list(key) && document[key][0].as_str().is_some_and(notify::Matchers::are_in)
+        };
+        if has_matcher("source") && has_matcher("target") {
+            return Some(Self::Inhibition);
+        }
         let has_any = |keys: &[&str]| keys.iter().any(|key| document.get(*key).is_some());
         let selects = has_any(&["match", "topic", "task", "alert"]);
         (selects && has_any(&["during", "end"])).then_some(Self::Silence)
@@ -134,15 +144,17 @@ impl Content {
             Self::Script | Self::Task => TASKS,
             Self::Handler => HANDLERS,
             Self::Silence => SILENCES,
+            Self::Inhibition => INHIBITIONS,
         }
     }
 
     fn advice(self, place: &Path, subfolder: &str) -> String {
         let (noun, extensions) = match self {
-            Self::Script => ("script", ".tick"),
-            Self::Task => ("task", ".yaml or .json"),
-            Self::Handler => ("handler", ".yaml or .json"),
-            Self::Silence => ("silence", ".yaml or .json"),
+            Self::Script => ("a script", ".tick"),
+            Self::Task => ("a task", ".yaml or .json"),
+            Self::Handler => ("a handler", ".yaml or .json"),
+            Self::Silence => ("a silence", ".yaml or .json"),
+            Self::Inhibition => ("an inhibition rule", ".yaml or .json"),
         };
         let remedy = if place.starts_with(subfolder) {
             format!("rename it to end in {extensions}")
@@ -152,7 +164,7 @@ impl Content {
             format!("move it to {subfolder}/ and rename it to end in {extensions}")
         };
         format!(
-            "this file looks like a {noun}, but isn't read: {remedy}, or rename it to end in \
+            "this file looks like {noun}, but isn't read: {remedy}, or rename it to end in \
              .disabled"
         )
     }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use alert::{AnonymousTopic, Event};
 use dedup::{Cluster, Next, Waiting, order};
 use model::{MemberId, Str, Time};
-use notify::{Release, ReleaseReason, Silences};
+use notify::{InhibitionRules, Muting, Release, ReleaseReason, Silences};
 use rpc::{AnnouncedTask, TaskProgress};
 
 use super::catch_up_wait::CatchUpWait;
@@ -42,6 +42,7 @@ pub(crate) struct DeliveryOrder {
     /// This member sends nothing before this time.
     not_before: Duration,
     pub(crate) silences: Silences,
+    pub(crate) inhibition_rules: InhibitionRules,
     pub(super) provisional: Provisional,
     pub(super) introductions: Introductions,
     pub(super) catch_up_wait: CatchUpWait,
@@ -83,6 +84,7 @@ impl DeliveryOrder {
             deduplicate_inline,
             not_before: Duration::ZERO,
             silences: Silences::default(),
+            inhibition_rules: InhibitionRules::default(),
             provisional: Provisional::default(),
             introductions: Introductions::default(),
             catch_up_wait: CatchUpWait::new(now),
@@ -295,15 +297,19 @@ impl DeliveryOrder {
         self.silences.active_until(event, self.now.wall)
     }
 
-    /// The end of the silence that holds or has held a waiting event back. For the message of a
-    /// group, the reporter has dealt with silences.
+    pub(super) fn muting(&self) -> Muting<'_> {
+        Muting { silences: &self.silences, inhibition_rules: &self.inhibition_rules }
+    }
+
+    /// The end of the silence or inhibition that holds or has held a waiting event back. For the
+    /// message of a group, the reporter has dealt with those.
     fn silence_end(&self, Waiting { event, since }: &Waiting) -> Option<Duration> {
         if event.group.is_some() || event.farewell().is_some() {
             return None;
         }
         let waited = self.now.elapsed.saturating_sub(*since);
         let since = self.now.wall.minus(model::Duration(waited.as_nanos() as i64));
-        self.silences.end_for(event, since, self.now.wall).map(|end| self.now.at(end))
+        self.muting().end_for(event, since, self.now.wall).map(|end| self.now.at(end))
     }
 
     /// The earliest start of this member's wait for its turn. By then, all members agree on the

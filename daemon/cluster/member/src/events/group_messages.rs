@@ -73,6 +73,7 @@ impl<'a> Context<'a> {
         read(&Facts {
             handlers: self.handlers,
             inhibitions: topics.inhibitions(),
+            inhibition_rules: &self.order.inhibition_rules,
             now: self.now.wall,
             silences: &self.order.silences,
             acknowledgements,
@@ -156,6 +157,11 @@ impl GroupMessages {
             self.inhibitions_version = version;
             self.reporter.inhibitions_changed(now);
         }
+    }
+
+    /// See [`Reporter::inhibition_changed`].
+    pub(super) fn inhibition_changed(&mut self, now: Time, topic: &str, id: &str) {
+        self.reporter.inhibition_changed(now, topic, id);
     }
 
     /// Passes the new `state` of an id to the handlers of its topic.

@@ -130,6 +130,9 @@ impl Events {
         let (state, reason) = match self.order.silenced_until(event) {
             _ if is_done => (DeliveryState::Done, String::new()),
             Some(end) => (DeliveryState::Silenced, format!("until {end}")),
+            None if let Some(cause) = self.order.inhibition_rules.cause_of(event) => {
+                (DeliveryState::Inhibited, cause.to_string())
+            }
             None => (DeliveryState::Waiting, String::new()),
         };
         DeliveryRecord { reason, ..self.new_record(event, handler, state) }

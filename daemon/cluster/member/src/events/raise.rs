@@ -257,7 +257,7 @@ impl Events {
             return;
         }
         let is_silenced =
-            self.handlers.has_aggregates() && self.order.silenced_until(event).is_some();
+            self.handlers.has_aggregates() && self.order.muting().holds(event, self.now.wall);
         for reason in self.publisher.publish(&mut self.handlers, self.now.wall, event, is_silenced)
         {
             match reason {

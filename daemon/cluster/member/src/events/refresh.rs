@@ -77,7 +77,7 @@ impl Events {
             return event;
         };
         let now = self.now.wall;
-        let was_silenced = self.order.silences.end_for(&event, now, now).is_some();
+        let was_silenced = self.order.muting().end_for(&event, now, now).is_some();
         notify::refresh_held(&event, was_silenced, &reading).map_or(event, Arc::new)
     }
 
@@ -91,7 +91,7 @@ impl Events {
     ) {
         let queue = QueueId::new(alert, handler);
         let Some(PendingEvent { event, .. }) = self.dedup.waiting_in(queue).last() else { return };
-        let is_silenced = self.order.silenced_until(&event).is_some();
+        let is_silenced = self.order.muting().holds(&event, self.now.wall);
         if let Some(refreshed) = notify::refresh_held(&event, is_silenced, &reading()) {
             self.dedup.replace(self.now.elapsed, queue, refreshed, &self.order);
         }

@@ -126,6 +126,7 @@ impl Events {
         };
         if AnonymousTopic::is(topic) && !AnonymousTopic::task_of(topic).is_some_and(is_running) {
             self.states.hide_topic(topic);
+            self.unindex_hidden_topic(topic);
         }
     }
 

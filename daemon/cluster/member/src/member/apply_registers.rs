@@ -45,6 +45,19 @@ impl Member {
         self.write_register(key, Some(json), file.map(|file| file.hash))
     }
 
+    pub(super) fn share_file(
+        &mut self,
+        key: RegisterKey,
+        value: Str,
+        file: HandlerFile,
+    ) -> EditResult {
+        match self.registers.file_verdict(&key, file) {
+            FileVerdict::Current => Ok(Done::Unchanged),
+            FileVerdict::Replaced => Ok(Done::FileReplaced),
+            FileVerdict::Load => self.write_register(key, Some(value), Some(file.hash)),
+        }
+    }
+
     pub(super) fn delete_handler(&mut self, topic: Str, id: Str) -> EditResult {
         let key = RegisterKey::Handler { topic, id };
         if self.registers.value(&key).is_none() {
@@ -122,6 +135,7 @@ impl Member {
                 self.apply_handler(&name, value, self.follows_edit(key))
             }
             RegisterKey::Silence { id } => self.apply_silence(id, value),
+            RegisterKey::Inhibition { id } => self.apply_inhibition_rule(id, value),
             RegisterKey::Acknowledgement { alert } => self.apply_acknowledgement(alert, value),
             RegisterKey::Deletion { topic } => {
                 if self.follows_edit(key) {
@@ -188,6 +202,13 @@ impl Member {
             self.record_activity(removed.map(Activity::Silence));
         }
         self.events.set_silence(id, read.clone().and_then(Result::ok));
+        read.transpose().map(drop)
+    }
+
+    /// Like a silence, a rule that cannot be read has no effect.
+    fn apply_inhibition_rule(&mut self, id: &Str, json: Option<Str>) -> Result<(), String> {
+        let read = json.map(|json| serde_json::from_str(&json).map_err(|e| e.to_string()));
+        self.events.set_inhibition_rule(id, read.clone().and_then(Result::ok));
         read.transpose().map(drop)
     }
 

@@ -20,7 +20,10 @@ const EDIT_WAIT: Duration = Duration::from_millis(250);
 impl Member {
     pub(super) fn command(&mut self, ticket: Ticket, command: Command) {
         // Files are loaded in bulk, and do not wait for other members.
-        let is_file = matches!(command, Command::PutHandler { file: Some(_), .. });
+        let is_file = matches!(
+            command,
+            Command::PutHandler { file: Some(_), .. } | Command::ShareFile { .. }
+        );
         let result = match (command, &self.disk_error) {
             (Command::Barrier, _) => {
                 self.complete(ticket, Ok(Done::Ok));
@@ -52,6 +55,7 @@ impl Member {
                 self.write_register(RegisterKey::Deletion { topic }, None, None)
             }
             (Command::Share(definitions), _) => self.share(definitions),
+            (Command::ShareFile { key, value, file }, _) => self.share_file(key, value, file),
         };
         if result == Ok(Done::Ok) && !is_file {
             self.edits.push_back((ticket, self.now.elapsed + EDIT_WAIT));

@@ -220,6 +220,15 @@ impl Member {
         self.events.order().silences.iter()
     }
 
+    /// The silences, for finding those that match an alert.
+    pub fn silence_index(&self) -> &notify::Silences {
+        &self.events.order().silences
+    }
+
+    pub fn inhibition_rules(&self) -> &notify::InhibitionRules {
+        &self.events.order().inhibition_rules
+    }
+
     pub fn acknowledgements(&self) -> &notify::Acknowledgements {
         self.events.group_messages().acknowledgements()
     }

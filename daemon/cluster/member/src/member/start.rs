@@ -98,6 +98,7 @@ impl Member {
                 key,
                 RegisterKey::Handler { .. }
                     | RegisterKey::Silence { .. }
+                    | RegisterKey::Inhibition { .. }
                     | RegisterKey::Acknowledgement { .. }
             )
         };

@@ -258,8 +258,8 @@ impl Candidate {
         {
             return Some(reason);
         }
-        if let Some(cause) = facts.inhibitions.cause_of(&self.event) {
-            return Some(WaitReason::Inhibited(cause.into()));
+        if let Some(cause) = facts.inhibited_by(&self.event) {
+            return Some(WaitReason::Inhibited(cause));
         }
         if policy.after.is_some()
             && let Some(acknowledgement) = facts.acknowledgements.covering(&self.event)
@@ -311,7 +311,7 @@ impl Candidate {
             self.since = facts.now;
             self.began = facts.now;
         }
-        let is_inhibited = facts.inhibitions.cause_of(&self.event).is_some();
+        let is_inhibited = facts.inhibited_by(&self.event).is_some();
         let delays_escalation =
             has_not_begun && policy.after.is_some() && situation.muted(&self.event).is_some();
         self.is_suspended = reported == Level::Ok && (is_inhibited || delays_escalation);

@@ -38,6 +38,7 @@ impl World {
         let facts = Facts {
             handlers: &self.handlers,
             inhibitions: &self.inhibitions,
+            inhibition_rules: &crate::InhibitionRules::default(),
             now: *now,
             silences,
             acknowledgements,

@@ -23,7 +23,7 @@ pub struct Matcher {
 }
 
 /// What a matcher looks at.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Field {
     Topic,
     Task,

@@ -1,6 +1,7 @@
 //! A list of matchers, all of which an alert must pass. A list that is read from text has limits.
 
 use std::collections::BTreeMap;
+use std::fmt;
 
 use alert::{CurrentAlert, Event, Level};
 use serde::de::Error as _;
@@ -10,7 +11,7 @@ use super::matcher::Matcher;
 use super::mismatch::with_subject;
 use super::regex::MAX_REGEX_BYTES;
 use super::syntax::{InvalidMatcher, Parser, Term};
-use super::{MAX_STEPS_OF_ALERT, Subject};
+use super::{MAX_STEPS_OF_ALERT, Subject, with_current};
 
 /// Maximum number of matchers in a list.
 const MAX_MATCHERS: usize = 32;
@@ -123,10 +124,12 @@ impl Matchers {
 
     /// False also if that takes too long to decide.
     pub fn accept(&self, alert: &CurrentAlert) -> bool {
-        let CurrentAlert { topic, id, level, origin, .. } = alert;
-        let tag = &|name: &str| origin.alert_tags().get(name);
-        let subject = Subject { topic, task: &origin.task, id, level: *level, tag };
-        self.judge(subject, &mut { MAX_STEPS_OF_ALERT }) == Some(true)
+        with_current(alert, |alert| self.judge(alert, &mut { MAX_STEPS_OF_ALERT })) == Some(true)
+    }
+
+    /// Like [`Self::accept`], for the state that an event sets.
+    pub fn accept_state(&self, event: &Event) -> bool {
+        self.accept_event(event, MAX_STEPS_OF_ALERT) == Some(true)
     }
 
     /// Returns `None` if `steps` are not enough to decide.
@@ -135,7 +138,7 @@ impl Matchers {
     }
 
     /// Returns `None` if `steps` run out.
-    pub(super) fn judge(&self, alert: Subject<'_>, steps: &mut usize) -> Option<bool> {
+    pub(crate) fn judge(&self, alert: Subject<'_>, steps: &mut usize) -> Option<bool> {
         for matcher in self.iter() {
             if !matcher.judge(alert, steps)? {
                 return Some(false);
@@ -148,6 +151,13 @@ impl Matchers {
 impl Extend<Matcher> for Matchers {
     fn extend<T: IntoIterator<Item = Matcher>>(&mut self, matchers: T) {
         matchers.into_iter().for_each(|matcher| self.push(matcher));
+    }
+}
+
+/// `team=db host=db*`
+impl fmt::Display for Matchers {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.iter().map(Matcher::to_string).collect::<Vec<_>>().join(" "))
     }
 }
 

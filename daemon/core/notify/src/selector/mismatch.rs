@@ -85,7 +85,7 @@ fn accepts(matcher: &Matcher, event: &Event) -> bool {
     with_subject(event, |alert| matcher.judge(alert, &mut { MAX_STEPS_OF_ALERT })) == Some(true)
 }
 
-pub(super) fn with_subject<T>(event: &Event, read: impl FnOnce(Subject<'_>) -> T) -> T {
+pub(crate) fn with_subject<T>(event: &Event, read: impl FnOnce(Subject<'_>) -> T) -> T {
     let body = &*event.body;
     let tag = &|name: &str| body.data.alert_tags().get(name);
     read(Subject {

@@ -7,6 +7,7 @@
 use alert::Level;
 
 use super::alternatives::escape;
+use super::labels::LabelMatcher;
 use super::matcher::{Field, Matcher, Value};
 use super::regex::Regex;
 use super::wildcards::WILDCARDS;
@@ -115,6 +116,27 @@ impl<'a> Parser<'a> {
             return Err(self.error(self.at, "expected nothing after the quote"));
         }
         Ok(matcher)
+    }
+
+    /// Reads the whole text as one matcher of Alertmanager's API, whose value may be empty.
+    pub(super) fn label_matcher(&mut self) -> Result<LabelMatcher, InvalidMatcher> {
+        let is_of_name = |c: char| !is_separator(c) && !"=!~\"".contains(c);
+        let name = match self.quoted()? {
+            Some(name) => name,
+            None => self.take_while(is_of_name).to_owned(),
+        };
+        self.check_name(&name)?;
+        let operator = self.operator(&Field::Tag(name.clone()))?;
+        self.take_while(char::is_whitespace);
+        let value = match self.quoted()? {
+            Some(value) => value,
+            None => self.take_while(|c| c != '"').to_owned(),
+        };
+        if !self.rest().is_empty() {
+            return Err(self.error(self.at, "put the whole value in double quotes"));
+        }
+        let is_regex = operator.ends_with('~');
+        Ok(LabelMatcher { name, value, is_regex, is_equal: operator.starts_with('=') })
     }
 
     /// Reads `NAME=PATTERN`, in which nothing but `*` and `?` has a special meaning.
@@ -326,7 +348,7 @@ pub(super) fn quote(text: &str) -> String {
     format!("\"{}\"", escaped.replace('\n', r"\n").replace('\r', r"\r"))
 }
 
-fn pattern_as_regex(pattern: &str) -> String {
+pub(super) fn pattern_as_regex(pattern: &str) -> String {
     let translate = |c: char| match c {
         '*' => ".*".to_owned(),
         '?' => ".".to_owned(),

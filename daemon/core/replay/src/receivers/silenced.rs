@@ -1,5 +1,5 @@
-//! The events that silences hold back from handlers without `notify`. [`notify::release`] decides,
-//! as in a member.
+//! The events that silences and inhibition rules hold back from handlers without `notify`.
+//! [`notify::release`] decides, as in a member.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use alert::{Event, HandlerName, Reading};
 use model::{Str, Time};
-use notify::{Handler, Release, ReleaseReason, Silences};
+use notify::{Handler, Muting, Release, ReleaseReason};
 
 use super::{Notification, Receiver};
 
@@ -28,7 +28,7 @@ impl HeldEvents {
     pub(super) fn pass(
         &mut self,
         now: Time,
-        silences: &Silences,
+        muting: Muting<'_>,
         handler: Arc<Handler>,
         event: &Arc<Event>,
         sent: &mut Vec<Notification>,
@@ -37,7 +37,7 @@ impl HeldEvents {
         let new = || Queue { handler, events: Vec::new(), until: None };
         let mut queue = self.0.remove(&key).unwrap_or_else(new);
         queue.events.push((Arc::clone(event), now));
-        queue.release(now, silences, sent);
+        queue.release(now, muting, sent);
         if queue.until.is_some() {
             self.0.insert(key, queue);
         }
@@ -47,17 +47,17 @@ impl HeldEvents {
     pub(super) fn refresh(
         &mut self,
         now: Time,
-        silences: &Silences,
+        muting: Muting<'_>,
         key: &(HandlerName, Str),
         reading: &Arc<Reading>,
         sent: &mut Vec<Notification>,
     ) {
         let Some(queue) = self.0.get_mut(key) else { return };
         let Some((event, _)) = queue.events.last_mut() else { return };
-        let is_silenced = silences.active_until(event, now).is_some();
+        let is_silenced = muting.holds(event, now);
         if let Some(refreshed) = notify::refresh_held(event, is_silenced, reading) {
             *event = Arc::new(refreshed);
-            queue.release(now, silences, sent);
+            queue.release(now, muting, sent);
         }
     }
 
@@ -68,23 +68,24 @@ impl HeldEvents {
     pub(super) fn handle_timeout(
         &mut self,
         now: Time,
-        silences: &Silences,
+        muting: Muting<'_>,
         sent: &mut Vec<Notification>,
     ) {
         self.0.retain(|_, queue| {
-            queue.release(now, silences, sent);
+            queue.release(now, muting, sent);
             queue.until.is_some()
         });
     }
 }
 
 impl Queue {
-    fn release(&mut self, now: Time, silences: &Silences, sent: &mut Vec<Notification>) {
+    fn release(&mut self, now: Time, muting: Muting<'_>, sent: &mut Vec<Notification>) {
         self.until = None;
         loop {
-            let events = self.events.iter().map(|(event, since)| {
-                (event, silences.end_for(event, *since, now).map(since_epoch))
-            });
+            let events = self
+                .events
+                .iter()
+                .map(|(event, since)| (event, muting.end_for(event, *since, now).map(since_epoch)));
             let Some(Release { event, reason, superseded }) =
                 notify::release(since_epoch(now), events)
             else {

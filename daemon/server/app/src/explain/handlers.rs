@@ -291,10 +291,7 @@ fn routes(
     body: &Arc<Body>,
     active_silences: &[Silence],
 ) -> Vec<Route> {
-    let mut silences = Silences::default();
-    for silence in active_silences {
-        silences.put(&silence.id.as_str().into(), silence.clone());
-    }
+    let silences: Silences = active_silences.iter().cloned().collect();
     let mut open = VecDeque::from(inline);
     open.extend(topic.iter().flat_map(|topic| member.handlers_of(topic)).cloned());
     let mut visited = BTreeSet::from_iter(topic);
@@ -314,7 +311,9 @@ fn routes(
         let mut alerts = member.topics().alerts_with_id(&name.topic, &body.id).into_iter();
         let own = alerts.find(|alert| alert.origin.source == body.source);
         let waits = own.and_then(|own| member.wait_reason(&name, &own.key_in_topic()));
-        let waits = waits.or_else(silenced);
+        let cause = member.inhibition_rules().cause_of(&event);
+        let inhibited = cause.map(|cause| WaitReason::Inhibited(cause.to_string().into()));
+        let waits = waits.or_else(silenced).or(inhibited);
         let mismatch = handler.mismatch(&event);
         routes.push(Route { handler, is_matched, mismatch, waits });
     }

@@ -32,6 +32,7 @@ pub(super) struct Current {
     pub(super) alert: CurrentAlert,
     pub(super) hold: Option<Hold>,
     pub(super) silenced_until: Option<Time>,
+    pub(super) inhibited_by: Option<Str>,
     pub(super) acknowledged_by: Option<Str>,
 }
 
@@ -223,6 +224,7 @@ async fn current_alerts(
             alert: listed.alert.clone(),
             hold: listed.hold,
             silenced_until: listed.silenced_until,
+            inhibited_by: listed.inhibited_by.cloned(),
             acknowledged_by: listed.acknowledged_by.cloned(),
         };
         listed.map(own).collect()

@@ -35,7 +35,7 @@ async fn explain_current(
     series: &Tags,
     current: &Current,
 ) -> ExplainResult<Explanation> {
-    let Current { alert, silenced_until, acknowledged_by, .. } = current;
+    let Current { alert, silenced_until, inhibited_by, acknowledged_by, .. } = current;
     let task = &alert.origin.task;
     if let Some(verdict) = held(current) {
         return Ok(only(task, verdict));
@@ -52,6 +52,7 @@ async fn explain_current(
     let details = &mut explanation.verdict.details;
     details.push(format!("It's still firing: {state}."));
     details.extend(silenced_until.map(|end| format!("Silenced until {}.", time(end))));
+    details.extend(inhibited_by.iter().map(|cause| format!("Inhibited by {cause}.")));
     details.extend(acknowledged_by.iter().map(|author| format!("Acknowledged by {author}.")));
     Ok(explanation)
 }

@@ -10,7 +10,7 @@ use dataplane::cluster::member_handle::Gone;
 use engine::{HeldAlert, Hold};
 use member::Member;
 use model::{Duration, Str, Time};
-use notify::{Acknowledgements, Selector, Silence};
+use notify::{Acknowledgements, Selector, Silence, Silences};
 use platform::system::clock;
 use rules::inspect;
 
@@ -43,6 +43,10 @@ pub struct AlertSnapshot {
     /// True if firing or pending alerts may be missing.
     pub is_incomplete: bool,
     pub silences: Vec<Silence>,
+    /// The same silences, for finding those of an alert.
+    silence_index: Silences,
+    /// The cause and the rule of each alert that a rule inhibits, by its topic and its key there.
+    inhibited: BTreeMap<(Str, Str), Str>,
     /// The tasks that are disabled on this member.
     disabled: BTreeSet<Str>,
     acknowledgements: Acknowledgements,
@@ -55,6 +59,8 @@ pub struct ListedAlert<'a> {
     pub hold: Option<Hold>,
     /// The latest end of the active silences that match it, if it is firing.
     pub silenced_until: Option<Time>,
+    /// The cause and the rule, if an inhibition rule holds it back.
+    pub inhibited_by: Option<&'a Str>,
     /// True if its task is disabled.
     pub is_disabled: bool,
     pub acknowledged_by: Option<&'a Str>,
@@ -111,14 +117,21 @@ impl AlertSnapshot {
             let closed =
                 if disabled.is_empty() { Vec::new() } else { member.firing_alerts(is_closed) };
             let mut alerts = closed.into_iter().chain(topics.alerts(Level::Ok));
+            let copied: Vec<_> = alerts.by_ref().take(MAX_ALERTS).collect();
+            let inhibited = copied.iter().filter_map(|alert| {
+                let cause = member.inhibition_rules().cause_of_alert(alert)?;
+                Some(((alert.topic.clone(), alert.key_in_topic()), cause.to_string().into()))
+            });
             Self {
                 now: clock::now(),
-                alerts: alerts.by_ref().take(MAX_ALERTS).collect(),
+                inhibited: inhibited.collect(),
+                alerts: copied,
                 held: Vec::new(),
                 without_data: BTreeMap::new(),
                 is_incomplete: alerts.next().is_some_and(|alert| alert.level > Level::Ok),
                 disabled,
                 silences: member.silences().cloned().collect(),
+                silence_index: member.silence_index().clone(),
                 acknowledgements: member.acknowledgements().clone(),
             }
         };
@@ -141,19 +154,17 @@ impl AlertSnapshot {
 
     /// The selected alerts, worst and newest first, and then the held ones.
     pub fn listed(&self, selection: &Selection) -> Vec<ListedAlert<'_>> {
-        let active = self.silences.iter().filter_map(|silence| {
-            Some((silence.active_until(self.now)?, silence.selector.matcher()))
-        });
-        let mut tests: Vec<_> = active.collect();
         let mut is_selected = selection.matcher();
         // Summaries of `aggregate` never recover, and their alerts are listed anyway.
         let alerts = self.alerts.iter().filter(|alert| {
             !matches!(alert.origin.source, Source::Aggregate(_)) && is_selected(alert)
         });
         let mut listed = once_each(alerts.map(|alert| {
-            let ends = tests.iter_mut().filter_map(|(end, matches)| matches(alert).then_some(*end));
-            let last_end = ends.max();
-            self.list(alert, if alert.level > Level::Ok { last_end } else { None })
+            let firing = Some(alert).filter(|alert| alert.level > Level::Ok);
+            self.list(
+                alert,
+                firing.and_then(|alert| self.silence_index.end_for_alert(alert, self.now)),
+            )
         }));
         listed.retain(|ListedAlert { alert, .. }| {
             alert.level > Level::Ok || self.now.since(alert.since) <= RECENT
@@ -183,6 +194,7 @@ impl AlertSnapshot {
             .filter(|acknowledgement| acknowledgement.covers(alert));
         ListedAlert {
             silenced_until,
+            inhibited_by: self.inhibited.get(&(alert.topic.clone(), alert.key_in_topic())),
             is_disabled: self.disabled.contains(&alert.origin.task),
             acknowledged_by: acknowledgement.map(|acknowledgement| &acknowledgement.author),
             comment: acknowledgement.map_or("", |acknowledgement| &acknowledgement.comment),
@@ -198,6 +210,7 @@ impl<'a> ListedAlert<'a> {
             alert,
             hold: None,
             silenced_until: None,
+            inhibited_by: None,
             is_disabled: false,
             acknowledged_by: None,
             comment: "",
@@ -222,12 +235,13 @@ impl<'a> ListedAlert<'a> {
             Self { hold: Some(Hold::Pending(_)), .. } => AlertState::Pending,
             Self { hold: Some(Hold::Inhibited), .. } => AlertState::Inhibited,
             Self { silenced_until: Some(_), .. } => AlertState::Silenced,
+            Self { inhibited_by: Some(_), .. } => AlertState::Inhibited,
             Self { acknowledged_by: Some(_), .. } => AlertState::Acknowledged,
             _ => AlertState::Firing,
         }
     }
 
-    /// True if it is firing and not silenced.
+    /// True if it is firing, and neither silenced nor inhibited.
     pub fn is_active(&self) -> bool {
         matches!(self.state(), AlertState::Firing | AlertState::Acknowledged)
     }

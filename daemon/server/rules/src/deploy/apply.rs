@@ -3,6 +3,7 @@
 
 mod diff;
 mod folder_plan;
+mod inhibitions;
 mod render;
 mod silences;
 mod unmatched_handlers;
@@ -54,6 +55,7 @@ pub async fn apply(
     let plan = Plan::begin(tasks, source, right).await;
     let now = clock::now();
     let silences = plan.silences_of(&request.set, now).await?;
+    let inhibitions = plan.current_inhibitions().await?;
     let mut folder =
         FolderPlan { plan, request, unchanged_handlers: current_handlers(tasks).await? };
     let mut applied = Applied::default();
@@ -61,6 +63,7 @@ pub async fn apply(
         folder.add_tasks(&files, &mut applied, &mut errors);
         folder.add_handlers(&files, &mut applied, &mut errors);
         folder.add_silences(&files, silences, now, &mut applied, &mut errors);
+        folder.add_inhibitions(&files, &inhibitions, &mut applied, &mut errors);
     });
     if !errors.0.is_empty() {
         let shown = errors.0.iter().take(MAX_SHOWN);

@@ -6,9 +6,10 @@ use std::fmt::Display;
 use std::path::Path;
 
 use alert::{HandlerName, HandlerSpec, Owner};
-use client::folder::{self, HANDLERS, SILENCES, SilenceFile, TASKS, TEMPLATES};
+use client::folder::{self, HANDLERS, INHIBITIONS, SILENCES, SilenceFile, TASKS, TEMPLATES};
 use client::secrets;
 use dataplane::definition::TaskRequest;
+use notify::InhibitionRule;
 use serde::Serialize;
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -84,6 +85,7 @@ pub(super) struct Folder {
     /// Each has the hash of its file and its secrets.
     pub(super) handlers: Files<HandlerName, (HandlerSpec, u64)>,
     pub(super) silences: Files<String, SilenceFile>,
+    pub(super) inhibitions: Files<String, InhibitionRule>,
 }
 
 impl Folder {
@@ -109,11 +111,16 @@ impl Folder {
             let parsed = folder::parse_silence(file, text)?;
             Ok((parsed.name.clone(), parsed))
         };
+        let inhibition = |file: &Path, text: &str| {
+            let rule = folder::parse_inhibition(file, text)?;
+            Ok((rule.id.clone(), rule))
+        };
         Self {
             templates: Files::parse(read(TEMPLATES), template, errors),
             tasks: Files::parse(read(TASKS), task, errors),
             handlers: Files::parse(read(HANDLERS), handler, errors),
             silences: Files::parse(read(SILENCES), silence, errors),
+            inhibitions: Files::parse(read(INHIBITIONS), inhibition, errors),
         }
     }
 

@@ -1,11 +1,13 @@
-//! The load directory: templates, tasks and topic handlers as files. It is read at start, on
-//! SIGHUP, and with `watch` whenever a file in it changes.
+//! The load directory: templates, tasks, topic handlers and inhibition rules as files. It is read at
+//! start, on SIGHUP, and with `watch` whenever a file in it changes.
 //!
-//! The files are `templates/*.tick`, `tasks/*.tick`, `tasks/*.yaml|yml|json` (tasks from templates)
-//! and `handlers/*.yaml|yml|json`. A definition whose file has disappeared is deleted. An invalid
-//! file is reported, and its previous definition stays in effect; all other files are loaded. A
-//! stray file counts as an invalid one. A directory that has become completely empty deletes
-//! nothing: its volume may not be mounted.
+//! The files are `templates/*.tick`, `tasks/*.tick`, and YAML or JSON files in `tasks`, `handlers`
+//! and `inhibitions`. A definition whose file has disappeared is deleted. An invalid file is
+//! reported, and its previous definition stays in effect; all other files are loaded. A stray file
+//! counts as an invalid one. A directory that has become completely empty deletes nothing: its
+//! volume may not be mounted.
+
+mod inhibitions;
 
 use std::collections::BTreeMap;
 use std::io::ErrorKind;
@@ -25,6 +27,7 @@ use platform::store::Table;
 use tokio::task::block_in_place;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
+use self::inhibitions::INHIBITION_FILES;
 pub use super::folder::LoadError;
 use super::folder::{Errors, File, Folder, MAX_SHOWN};
 use super::plan::{Plan, Source, current_handlers};
@@ -115,8 +118,10 @@ pub async fn load(loader: &Loader) {
 async fn load_files(loader: &Loader, dir: &Path, errors: &mut Errors) -> anyhow::Result<()> {
     let Loader { tasks, right, .. } = loader;
     let before = tasks.store().get(HANDLER_FILES, "")?.unwrap_or_default();
-    let held_definitions = !tasks.loaded().is_empty()
-        || before.values().flat_map(BTreeMap::values).any(|seen| *seen != SeenFile::Gone);
+    let rules_before = tasks.store().get(INHIBITION_FILES, "")?.unwrap_or_default();
+    let mut shared_files = before.values().chain([&rules_before]).flat_map(BTreeMap::values);
+    let held_definitions =
+        !tasks.loaded().is_empty() || shared_files.any(|seen| *seen != SeenFile::Gone);
     match std::fs::read_dir(dir) {
         // The original's packages name a directory in kapacitor.conf, but do not create it.
         Err(error) if error.kind() == ErrorKind::NotFound && !held_definitions => {
@@ -144,6 +149,13 @@ async fn load_files(loader: &Loader, dir: &Path, errors: &mut Errors) -> anyhow:
     for (file, _) in folder.silences.by_id.values() {
         errors
             .fail(file, "a load directory can't define silences: deploy them with kapacitor apply");
+    }
+
+    // Inhibition rules come first, so that they apply to the first alerts of the tasks.
+    let mut rules_seen = rules_before.clone();
+    inhibitions::load(loader, &folder, &mut rules_seen, errors).await?;
+    if rules_seen != rules_before {
+        block_in_place(|| tasks.store().put(INHIBITION_FILES, "", &rules_seen))?;
     }
 
     let mut seen = before.clone();

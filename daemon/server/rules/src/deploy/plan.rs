@@ -5,6 +5,7 @@
 //! nothing to the plan, and the caller chooses whether to commit the rest.
 
 mod handlers;
+mod inhibitions;
 mod silences;
 mod source;
 mod tasks;
@@ -20,6 +21,7 @@ use platform::access::auth::exec_permission::ExecRight;
 use rpc::RegisterKey;
 
 pub(super) use self::handlers::{PlannedHandler, current_handlers};
+use self::inhibitions::PlannedInhibition;
 pub(super) use self::source::Source;
 use super::older_members::OlderMembers;
 use crate::tasks::Tasks;
@@ -49,6 +51,8 @@ pub(super) struct Plan<'a> {
     /// The silences that are new or changed.
     silences: Vec<Silence>,
     ended_silences: Vec<Silence>,
+    inhibitions: Vec<PlannedInhibition>,
+    deleted_inhibitions: Vec<RegisterKey>,
     _changing: Changing<'a>,
 }
 
@@ -72,6 +76,8 @@ impl<'a> Plan<'a> {
             deleted_handlers: Vec::new(),
             silences: Vec::new(),
             ended_silences: Vec::new(),
+            inhibitions: Vec::new(),
+            deleted_inhibitions: Vec::new(),
         }
     }
 
@@ -90,6 +96,7 @@ impl<'a> Plan<'a> {
         let refused: BTreeMap<_, _> = self.refusals().await?.into_iter().collect();
         self.edits.retain(|edit| !refused.contains_key(&edit.key()));
         self.handlers.retain(|planned| !refused.contains_key(&planned.key()));
+        self.inhibitions.retain(|planned| !refused.contains_key(&planned.key()));
         Ok(refused)
     }
 
@@ -124,6 +131,9 @@ impl<'a> Plan<'a> {
                 }
             }
         }
+        for share in self.inhibitions.iter().filter_map(PlannedInhibition::file_command) {
+            self.tasks.runner.member.command(share).await?;
+        }
         let registers = self.registers();
         let removals = self.removals().map(|(key, _)| key).collect();
         self.tasks.commit(Transaction {
@@ -134,7 +144,7 @@ impl<'a> Plan<'a> {
         })
     }
 
-    /// The writes to the replicated map, apart from handlers that come from a load directory.
+    /// The writes to the replicated map, apart from those that come from a load directory.
     fn registers(&self) -> Vec<RegisterWrite> {
         let handlers = self.handlers.iter().filter(|planned| planned.file.is_none());
         let mut registers: Vec<_> = handlers
@@ -144,15 +154,17 @@ impl<'a> Plan<'a> {
             registers.extend(self.tasks.shared_entries(&self.edits));
         }
         registers.extend(self.silences.iter().map(silences::register));
+        registers.extend(self.inhibitions.iter().filter_map(PlannedInhibition::register));
         registers.extend(self.removals());
         registers
     }
 
-    /// The writes that delete a handler or end a silence.
+    /// The writes that delete a handler or an inhibition rule, or end a silence.
     fn removals(&self) -> impl Iterator<Item = RegisterWrite> {
         let deleted = self.deleted_handlers.iter();
         let deleted = deleted.map(|name| (RegisterKey::handler(&name.topic, &name.handler), None));
-        deleted.chain(self.ended_silences.iter().map(silences::register))
+        let rules = self.deleted_inhibitions.iter().map(|key| (key.clone(), None));
+        deleted.chain(rules).chain(self.ended_silences.iter().map(silences::register))
     }
 
     async fn look<T: Send + 'static>(

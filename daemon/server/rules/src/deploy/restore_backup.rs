@@ -10,6 +10,7 @@ use client::backup::Restored;
 use dataplane::definition::{TaskError, TaskResult};
 use member::{Member, StoreKey, Stored};
 use model::Str;
+use notify::InhibitionRule;
 use platform::store::backup::Backup;
 use rpc::{RegisterKey, RegisterState};
 use tokio::task::block_in_place;
@@ -48,6 +49,9 @@ pub async fn restore(tasks: &Tasks, backup: &Backup) -> TaskResult<Restored> {
         Edit::DeleteTask(_) | Edit::DeleteTemplate(_) => false,
     });
     let older = OlderMembers::find(tasks).await;
+    if registers.iter().any(|(key, _)| matches!(key, RegisterKey::Inhibition { .. })) {
+        older.check("inhibition rules")?;
+    }
     for edit in &edits {
         let supported = match edit {
             Edit::PutTask(task) => older.check_task(tasks, None, task),
@@ -64,7 +68,7 @@ pub async fn restore(tasks: &Tasks, backup: &Backup) -> TaskResult<Restored> {
     Ok(restored)
 }
 
-/// The handlers, silences, logins and settings of receivers.
+/// The handlers, silences, inhibition rules, logins and settings of receivers.
 fn registers(backup: &Backup) -> TaskResult<Vec<(RegisterKey, Option<Str>)>> {
     let mut stored = Stored { rows: Vec::new(), journal: Vec::new() };
     for table in member::TABLES {
@@ -83,6 +87,8 @@ fn is_restored(key: &RegisterKey, state: &RegisterState) -> bool {
         RegisterKey::Handler { .. } => {
             HandlerSpec::from_json(json.as_bytes()).is_ok_and(|spec| has_no_other_copy(&spec.owner))
         }
+        RegisterKey::Inhibition { .. } => serde_json::from_str::<InhibitionRule>(json)
+            .is_ok_and(|rule| has_no_other_copy(&rule.owner)),
         RegisterKey::Silence { .. }
         | RegisterKey::Override { .. }
         | RegisterKey::User { .. }

@@ -65,6 +65,7 @@ fn describe(listed: &ListedAlert<'_>, snapshot: &AlertSnapshot) -> Alert {
         due: listed.due().map(|due| due.to_string()),
         silenced_until: listed.silenced_until.map(|end| end.to_string()),
         acknowledged_by: listed.acknowledged_by.cloned(),
+        inhibited_by: listed.inhibited_by.cloned(),
         no_data_since: snapshot.no_data_since(listed.alert).map(|since| since.to_string()),
     }
 }

@@ -107,6 +107,7 @@ fn conflict_json(conflict: &member::registers::Conflict, shows_lost: bool) -> Js
         rpc::RegisterKey::Override { path } => ("settings", "", Some(&**path)),
         rpc::RegisterKey::User { name } => ("user", "", Some(&**name)),
         rpc::RegisterKey::WriteToken { id } => ("write-token", "", Some(&**id)),
+        rpc::RegisterKey::Inhibition { id } => ("inhibition", "", Some(&**id)),
         rpc::RegisterKey::Unknown { kind, name } => (&**kind, "", name.last().map(|id| &**id)),
     };
     // Logins, settings, managed handlers and the kinds of a later release may contain secrets.

@@ -9,6 +9,7 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 use alert::HandlerName;
 use app::App;
+use app::status::alert_counts;
 use app::status::alerts::selects_all;
 use app::status::problems::Problems;
 use axum::Extension;
@@ -224,6 +225,12 @@ fn influxdb(out: &mut Families, app: &App) {
 }
 
 async fn alerts(out: &mut Families, app: &App, counters: &Counters) -> ApiResult<()> {
+    let counts = alert_counts::read(app).await?;
+    let counts =
+        counts.iter().map(|((task, level, state), n)| ([level.name(), state, &**task], *n));
+    out.gauge("kapacitor_alerts", "Alerts that are pending or firing, by their state.")
+        .series(["level", "state", "task"], counts);
+
     let look = |member: &Member| {
         (member.pending_count(), member.done_count(), member.state_count(), member.handler_count())
     };

@@ -152,6 +152,7 @@ fn v1() -> impl Iterator<Item = Route> {
         tasks::routes(),
         topics::routes(),
         alerts::routes(),
+        super::inhibitions::routes(),
         recordings::routes(),
     ];
     own.into_iter().chain(parts.into_iter().flatten())

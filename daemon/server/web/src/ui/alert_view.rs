@@ -203,6 +203,9 @@ fn heading(app: &App, story: &Story, offers_explain: bool, viewer: &Viewer) -> H
                 @if !comment.is_empty() { ": " (comment) }
             }
         }
+        @if let (true, Some(cause)) = (*is_firing, &story.present.inhibited_by) {
+            p #inhibited .notice { a href="silences#inhibitions" { "Inhibited" } " by " (cut(cause, LINE)) }
+        }
         @if let Some(silence) = silence {
             p #silenced .notice {
                 a href="silences" { "Silenced" } " until " (moment(silence.active_until(*now).unwrap_or(silence.end)))

@@ -270,7 +270,7 @@ fn chips(filter: &AlertFilter, matching: &[ListedAlert<'_>]) -> Html {
                 @let is_current = chip_name(chip) == chip_name(filter);
                 @let is_useful = match (chip.state, chip.selector.level) {
                     (None, None) | (Some(AlertState::Pending), _) => true,
-                    (Some(AlertState::Inhibited), _) => has_cause,
+                    (Some(AlertState::Inhibited), _) => has_cause || count > 0,
                     (Some(AlertState::Firing), _) => count > 0 && has_acknowledged,
                     _ => count > 0,
                 };

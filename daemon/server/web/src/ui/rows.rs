@@ -119,8 +119,15 @@ fn alert_line(
     group_tags: &[(&str, &str)],
     now: Time,
 ) -> Html {
-    let ListedAlert { alert, hold, silenced_until, is_disabled, acknowledged_by, comment } =
-        *listed;
+    let ListedAlert {
+        alert,
+        hold,
+        silenced_until,
+        inhibited_by,
+        is_disabled,
+        acknowledged_by,
+        comment,
+    } = *listed;
     let own =
         address("alert", [("topic", &*alert.topic), ("id", &*alert.id), ("rule", &*alert.rule)]);
     let link = if hold.is_some() { task_address(&alert.origin.task) } else { own };
@@ -139,6 +146,7 @@ fn alert_line(
                     @if let Some(end) = silenced_until {
                         span { "silence ends in " (period(end.since(now))) } " "
                     }
+                    @if let Some(cause) = inhibited_by { span { "inhibited by " (cut(cause, LINE)) } " " }
                     @if let Some(author) = acknowledged_by {
                         span { "acknowledged by " (cut(author, NAME)) @if !comment.is_empty() { ": " (cut(comment, LINE)) } } " "
                     }

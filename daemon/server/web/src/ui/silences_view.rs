@@ -20,6 +20,7 @@ use crate::api::{AppState, silences};
 
 pub(super) async fn show(app: AppState, viewer: Viewer, params: Params) -> PageResult {
     let snapshot = AlertSnapshot::take(&app).await?;
+    let rules = crate::api::inhibitions::all(&app).await?;
     let now = snapshot.now;
     let from = first_row(&params, snapshot.silences.len());
     let content = tokio::task::block_in_place(|| {
@@ -41,9 +42,26 @@ pub(super) async fn show(app: AppState, viewer: Viewer, params: Params) -> PageR
                 @let rows = silences[from..].iter().map(|silence| row(silence, &snapshot, &viewer));
                 (paged(rows, from, silences.len(), "silences"))
             }
+            (inhibition_rules(&rules))
         }
     });
     layout::page(&app, &viewer, Tab::Silences, "Silences", content).await
+}
+
+/// Rules come from files, so this only lists them.
+fn inhibition_rules(rules: &[notify::InhibitionRule]) -> Html {
+    html! {
+        @if !rules.is_empty() {
+            h2 #inhibitions { "Inhibition rules" }
+            @for rule in rules {
+                p .card {
+                    b { (cut(&rule.id, NAME)) } ": " code { (rule.source) } " inhibits " code { (rule.target) }
+                    @if !rule.equal.is_empty() { " with the same " code { (rule.equal.join(", ")) } }
+                    @if !rule.comment.is_empty() { br; span .meta { (rule.comment) } }
+                }
+            }
+        }
+    }
 }
 
 /// `POST /ui/end-silence`

@@ -8,9 +8,9 @@ use std::path::Path;
 
 use alert::REDACTED;
 use client::HandlerSpec;
-use client::folder::{HANDLERS, SET_FILE, SILENCES, TASKS, TEMPLATES};
+use client::folder::{HANDLERS, INHIBITIONS, SET_FILE, SILENCES, TASKS, TEMPLATES};
 use client::task::{Task, Template, Var};
-use notify::Silence;
+use notify::{InhibitionRule, Silence};
 use serde_json::{Value as Json, json};
 
 use super::{Definitions, plain};
@@ -52,6 +52,11 @@ pub(super) fn write(dir: &Path, all: Definitions) -> Result<Vec<String>, String>
             "check {} for secrets before you commit it",
             dir.join(HANDLERS).display()
         ));
+    }
+    for InhibitionRule { id, source, target, equal, comment, .. } in all.inhibitions {
+        let fields =
+            json!({"source": source, "target": target, "equal": equal, "comment": comment});
+        create(dir, INHIBITIONS, &format!("{id}.yaml"), &yaml(fields))?;
     }
     notes.extend(write_silences(dir, &all.silences)?);
     Ok(notes)

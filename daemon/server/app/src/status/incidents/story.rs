@@ -66,6 +66,8 @@ pub struct Present {
     pub details: String,
     /// Includes those that have ended in the last day.
     pub silences: Vec<Silence>,
+    /// The cause and the rule, if an inhibition rule holds the alert back.
+    pub inhibited_by: Option<String>,
     /// It may be that of another incident.
     pub acknowledgement: Option<Acknowledgement>,
     /// The handlers with `notify` that have not reported its level yet, and why.
@@ -236,8 +238,12 @@ impl Present {
             names.filter_map(|name| Some((name.handler.clone(), member.wait_reason(&name, key)?)));
         let waiting = waiting.collect();
         let topics = member.topics();
+        let alert = topics.alert(topic, key);
+        let cause =
+            alert.as_ref().and_then(|alert| member.inhibition_rules().cause_of_alert(alert));
         Self {
-            alert: topics.alert(topic, key),
+            inhibited_by: cause.map(|cause| cause.to_string()),
+            alert,
             details: topics
                 .stored(topic, key)
                 .map_or_default(|state| state.details.chars().take(MAX_DETAILS).collect()),

@@ -40,6 +40,7 @@ impl RunningCommand {
             Command::Share(entries) | Command::Stage { registers: entries, .. } => {
                 keys.extend(entries.iter().map(|(key, _)| key.clone()));
             }
+            Command::ShareFile { key, .. } => keys.push(key.clone()),
             Command::DeleteTopic { topic } => {
                 pending_audit = Some(("delete", format!("topic {topic}")));
             }

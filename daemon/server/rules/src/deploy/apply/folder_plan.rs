@@ -156,7 +156,12 @@ impl FolderPlan<'_> {
 
 /// True if a definition without a file is to be deleted. Without `-prune`, a definition of this set
 /// gets a note instead.
-fn prunes(request: &ApplyRequest, name: &str, owner: &Owner, applied: &mut Applied) -> bool {
+pub(super) fn prunes(
+    request: &ApplyRequest,
+    name: &str,
+    owner: &Owner,
+    applied: &mut Applied,
+) -> bool {
     let is_own = matches!(owner, Owner::Set(set) if *set == request.set);
     if is_own && !request.prune {
         applied

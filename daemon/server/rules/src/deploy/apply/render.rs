@@ -1,9 +1,9 @@
-//! Renders tasks, templates and silences as the text that `kapacitor apply` compares: one line for
-//! each setting, then the script.
+//! Renders definitions other than handlers as the text that `kapacitor apply` compares: one line
+//! for each setting, then the script.
 
 use dataplane::definition::{TaskDefinition, TaskStatus, TaskTemplate, script};
 use model::{Duration, Time};
-use notify::Silence;
+use notify::{InhibitionRule, Silence};
 use serde_json::Value as Json;
 
 pub(super) fn template(template: &TaskTemplate) -> String {
@@ -40,6 +40,14 @@ pub(super) fn silence(silence: &Silence, now: Time) -> String {
     text.extend((*begin > now).then(|| setting("begin", &begin.to_string())));
     text.extend((*end != Silence::NEVER).then(|| setting("end", &end.to_string())));
     text + &setting("comment", comment)
+}
+
+pub(super) fn inhibition(rule: &InhibitionRule) -> String {
+    setting("set", rule.owner.set())
+        + &setting("source", &rule.source.to_string())
+        + &setting("target", &rule.target.to_string())
+        + &setting("equal", &rule.equal.join(", "))
+        + &setting("comment", &rule.comment)
 }
 
 fn setting(name: &str, value: &str) -> String {
