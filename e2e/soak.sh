@@ -24,6 +24,7 @@ part_seeds() {
     done
     step "$programs/simulate" restarts --seed "$seed"
     step "$programs/simulate" beliefs --seeds "$seed..$((seed + 10 * ${SEEDS:-20}))"
+    step "$programs/simulate" prometheus --seeds "$seed..$((seed + 5 * ${SEEDS:-20}))"
 }
 
 part slow 15 'slow unit tests, property tests with a new seed, and fixed simulations, in the debug build'

@@ -4,7 +4,7 @@
 #   packages.sh [OPTION…] [PACKAGE…]    by default, a C compiler and Python
 #     --static        also musl and its Rust target, for static programs
 #     --tests         also the servers and tools of the end-to-end tests
-#     --browser       also chromium and InfluxDB
+#     --browser       also chromium, InfluxDB and Prometheus
 #     --kubernetes    as --tests, and a container runtime
 set -euo pipefail
 cd "$(dirname "$0")/../.."
@@ -18,7 +18,7 @@ for argument; do
         release/toolchain.sh
         ;;
     --tests) packages+=("${tests[@]}") ;;
-    --browser) packages+=(chromium fonts-inter fonts-dejavu-core influxdb python3-venv) ;;
+    --browser) packages+=(chromium fonts-inter fonts-dejavu-core influxdb prometheus python3-venv) ;;
     --kubernetes) packages+=("${tests[@]}" containerd runc containernetworking-plugins) ;;
     *) packages+=("$argument") ;;
     esac

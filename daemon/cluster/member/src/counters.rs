@@ -50,4 +50,6 @@ pub struct EventCounters {
     pub too_many_hops: u64,
     /// Events whose messages and rows were left out of an `aggregate` summary.
     pub omitted: u64,
+    /// Posted alerts that were refused because too many were firing.
+    pub received_refused: u64,
 }

@@ -3,11 +3,28 @@
 use gossip::{AddError, RemoveError};
 use model::{MemberId, Str};
 
+use crate::events::MAX_TOPICS;
 use crate::registers::RegisterError;
 
 /// The remedy if two members have the same ID.
 pub const RESET_CLONE: &str = "stop the clone, empty its data directory, then start it and add it \
                                as a new member";
+
+/// The reason why a member hasn't accepted posted alerts.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum NotReceived {
+    #[error("this member isn't part of a running cluster: send the alerts to another member")]
+    OutOfService,
+    #[error("the member {0} runs a release that can't receive alerts: upgrade all members first")]
+    OlderMember(Str),
+    #[error(
+        "rejected {0} new alerts, because too many are firing: give the members more memory; the \
+         other alerts were accepted"
+    )]
+    TooManyAlerts(usize),
+    #[error("alerts were already posted to {MAX_TOPICS} topics, which is the limit")]
+    TooManyTopics,
+}
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum CommandError {

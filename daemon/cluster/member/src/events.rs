@@ -31,6 +31,7 @@ mod outages;
 mod overtaken;
 mod provisional;
 mod raise;
+mod received;
 mod refresh;
 mod reports;
 mod retries;
@@ -71,6 +72,7 @@ use group_messages::GroupMessages;
 use history_records::WaitingEvents;
 use local_tasks::LocalTasks;
 use overtaken::RecentDeliveries;
+pub(crate) use received::{MAX_TOPICS, Reach};
 use retries::FailingMessages;
 use rivals::Rivals;
 use script_changes::EditedScripts;
@@ -90,6 +92,8 @@ pub(crate) enum Effect {
     PushState(MemberId, RowKey),
     /// Push the report of a group to all members.
     PushReport(GroupKey),
+    /// Push the leases of these received alerts to a member.
+    PushLeases(MemberId, Vec<u64>),
     /// The local tasks have changed.
     TasksChanged,
     /// Pass this on to the driver.
@@ -108,6 +112,7 @@ pub(crate) struct Events {
     corrections: Corrections,
     undecided: Undecided,
     rivals: Rivals,
+    received: received::Table,
 
     // What an event changes, and which handlers get it.
     states: States,
@@ -150,6 +155,7 @@ impl Events {
             corrections: Corrections::default(),
             undecided: Undecided::default(),
             rivals: Rivals::default(),
+            received: received::Table::new(&config.limits),
             states: States::new(config),
             handlers: Handlers::default(),
             publisher: Publisher::default(),
@@ -275,6 +281,7 @@ impl Events {
             self.copies_due,
             self.undecided_timeout(),
             self.forwarding_timeout(),
+            self.received_timeout(),
         ];
         timeouts.into_iter().flatten().min()
     }
@@ -286,6 +293,7 @@ impl Events {
         }
         self.shared_ids.drop_outdated(&self.order);
         self.raise_decided();
+        self.check_received();
         self.send_due_corrections();
         self.end_unpublished_copies();
         self.dedup.handle_timeout(now, &self.order);

@@ -31,7 +31,7 @@ mod tests;
 pub use alert::TopicLevels;
 pub use config::{Config, Identity, NewCluster, Stored};
 pub use counters::{Counters, EventCounters};
-pub use error::{CommandError, RESET_CLONE};
+pub use error::{CommandError, NotReceived, RESET_CLONE};
 pub use input::{
     AlertTopics, CallError, CallId, Command, Confirmation, Ending, HandlerFile, InboundId, Input,
     Now, OutOfReach, SeenFile, Slowness, TaskEdit, TaskStarted, Ticket, Unanswered,
@@ -47,5 +47,5 @@ pub use persist::{
 pub use stall::StallDetector;
 pub use view::{
     Callee, ClusterView, Cut, MemberView, NextSource, OlderMember, PeerSync, Readiness,
-    ReplicationView, SharedId, TaskRun, TaskView, TopicView,
+    ReceivedView, ReplicationView, SharedId, TaskRun, TaskView, TopicView,
 };

@@ -12,6 +12,8 @@ pub struct Limits {
     pub waiting_bytes: usize,
     /// The number of pairs of alert id and handler whose progress is remembered.
     pub positions: usize,
+    /// The size of the received alerts that are firing.
+    pub received_bytes: usize,
 }
 
 impl Limits {
@@ -23,6 +25,7 @@ impl Limits {
             ok_states: (kibibytes / 8).min(200_000),
             waiting_bytes: (memory / 8).min(256 << 20),
             positions: (kibibytes / 2).min(dedup::MAX_DONE),
+            received_bytes: memory / 4,
         }
     }
 }

@@ -12,6 +12,7 @@ mod peers;
 mod periodic;
 mod placement;
 mod pump;
+mod receive;
 mod staging;
 mod start;
 mod sync;
@@ -83,9 +84,7 @@ pub struct Member {
 
 impl Member {
     pub fn handle(&mut self, now: Now, input: Input) {
-        self.now = Now { elapsed: self.now.elapsed.max(now.elapsed), ..now };
-        self.events.set_now(self.now);
-        self.sync_if_stalled();
+        self.advance_to(now);
 
         let now = self.now.elapsed;
         match input {
@@ -173,11 +172,18 @@ impl Member {
         timeouts.into_iter().flatten().chain(self.peers.values().filter_map(Peer::due)).min()
     }
 
+    fn advance_to(&mut self, now: Now) {
+        self.now = Now { elapsed: self.now.elapsed.max(now.elapsed), ..now };
+        self.events.set_now(self.now);
+        self.sync_if_stalled();
+    }
+
     fn tick(&mut self) {
         if self.gossip.poll_timeout().is_some_and(|at| at <= self.now.elapsed) {
             self.gossip.handle_timeout(self.now.elapsed);
         }
         self.pump();
+        self.follow_reach();
         self.events.tick();
         self.events.forward_acknowledgement(self.contact());
         self.start_next_sync();

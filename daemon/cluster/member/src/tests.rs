@@ -20,6 +20,7 @@ mod model;
 mod once;
 mod pace;
 mod placement;
+mod received;
 mod releases;
 mod reports;
 mod restart;

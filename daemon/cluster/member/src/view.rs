@@ -8,6 +8,21 @@ use rpc::{ClusterState, Header};
 
 use crate::registers::Conflict;
 
+/// A firing alert that was posted to `/api/v2/alerts`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ReceivedView {
+    pub alert: alert::CurrentAlert,
+    /// As they were posted: with `summary`, and without `generatorURL`.
+    pub annotations: model::Tags,
+    pub generator_url: Str,
+    /// When its last copy arrived at any member.
+    pub updated_at: Time,
+    /// When it ends unless another copy arrives. Always in the future.
+    pub ends_at: Time,
+    /// When its last copy arrived, if that has expired without a resolve.
+    pub stale_since: Option<Time>,
+}
+
 /// Two tasks have an alert with the same id, and send it to the same topic or the same kind of
 /// receiver.
 #[derive(Clone, Debug, PartialEq, Eq)]

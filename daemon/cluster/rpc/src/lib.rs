@@ -6,6 +6,7 @@
 
 mod call;
 mod compare_writes;
+mod lease;
 mod membership;
 mod message;
 mod refusal;
@@ -20,6 +21,7 @@ mod tests;
 
 pub use call::{Call, MAX_INBOUND_CALLS};
 pub use compare_writes::{CompareRequest, LogPage, LogPosition, LoggedWrite, WriteKind};
+pub use lease::{FiringCopy, LeaseRow, LeaseStatus};
 pub use membership::{ClusterState, HelloReply, Join, RosterEntries};
 pub use message::{Answer, Frame, Header, Question, Reply, Request};
 pub use refusal::Refusal;

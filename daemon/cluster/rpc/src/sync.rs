@@ -6,6 +6,7 @@ use dedup::QueueId;
 use model::{BootGeneration, Str, Time};
 use serde::{Deserialize, Serialize};
 
+use crate::lease::LeaseRow;
 use crate::register::{RegisterKey, RegisterState, Stamp};
 use crate::task::TaskList;
 
@@ -24,6 +25,8 @@ pub enum SharedTable {
     OkStates,
     /// What each handler with `notify` has reported, for each group.
     Reports,
+    /// What a member has heard about received alerts. It is only pushed, never pulled.
+    Leases,
 }
 
 /// Identifies a row within its table: a hash of the row's name.
@@ -78,6 +81,8 @@ pub struct SharedRows {
     pub tasks: Option<TaskList>,
     pub states: Vec<TopicState>,
     pub reports: Vec<Report>,
+    #[serde(default)]
+    pub leases: Vec<LeaseRow>,
 }
 
 /// The latest state of an event id in a topic.

@@ -35,7 +35,8 @@ impl TaskList {
     ///
     /// 1. Rules that share a default ID have separate alerts.
     /// 2. Rolling aggregates, overrides, arithmetic on times and silence sets.
-    pub const BEHAVIOUR: u32 = 2;
+    /// 3. Received alerts and inhibition rules.
+    pub const BEHAVIOUR: u32 = 3;
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -155,6 +155,7 @@ fn rows() -> SharedRows {
     let is_leaving = true;
     SharedRows {
         reports: Vec::new(),
+        leases: Vec::new(),
         positions: vec![(QueueId(7), position())],
         registers: vec![register()],
         tasks: Some(TaskList {

@@ -6,7 +6,8 @@
 //!
 //! This is a library for tests and for the program `simulate`. Start with [`World`]. `chaos.rs`
 //! runs random faults from a seed, `restarts.rs` goes through all kinds of restarts, `beliefs.rs`
-//! edits rules and handlers while receivers fail, and `scenario.rs` plays the transcripts in `scenarios/`.
+//! edits rules and handlers while receivers fail, `prometheus.rs` posts alerts from a pair of
+//! replicas, and `scenario.rs` plays the transcripts in `scenarios/`.
 //!
 //! Invariant: the same seed gives the same trace on every platform.
 
@@ -25,6 +26,7 @@ mod machine;
 mod measure;
 mod network;
 mod observed;
+mod prometheus;
 mod receiver;
 mod restarts;
 mod rules;

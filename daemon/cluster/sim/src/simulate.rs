@@ -19,6 +19,7 @@ use crate::chaos::{ChaosPlan, ChaosRun, FaultKind};
 use crate::check::INVARIANTS;
 use crate::counts::Counts;
 use crate::measure::{self, Measurement, percentile};
+use crate::prometheus::{PrometheusOptions, PrometheusRun};
 use crate::restarts::{Case, RestartOptions};
 use crate::scenario;
 
@@ -55,6 +56,9 @@ pub enum SimulateCommand {
     /// Edit rules and handlers while receivers and members fail. Exits with 1 if a receiver ends up
     /// with other alerts than those that are firing for it, or is told of a false end.
     Beliefs(BeliefOptions),
+    /// Post alerts from a pair of Prometheus replicas while replicas and members fail. Exits with 1
+    /// if a notification is false, late or a duplicate.
+    Prometheus(PrometheusOptions),
     /// Measure clusters without chaos. Exits with 1 if a target is missed.
     Measure {
         /// Cluster sizes, separated by commas.
@@ -104,6 +108,7 @@ impl SimulateCommand {
             Self::Chaos(options) => options.run(),
             Self::Restarts(options) => Ok(run_cases(&options.cases(), Case::run)),
             Self::Beliefs(options) => Ok(run_cases(&options.runs(), Run::run)),
+            Self::Prometheus(options) => Ok(run_cases(&options.runs(), PrometheusRun::run)),
             Self::Measure { members, seeds, json } => {
                 let rows = measure::measure(&members, seeds.get());
                 let text = if json { to_json(&rows) } else { measure::table(&rows) };
@@ -357,6 +362,14 @@ mod tests {
 
     mod slow {
         use super::*;
+
+        /// `make soak` runs more seeds.
+        #[test]
+        fn a_prometheus_pair_causes_no_false_late_or_repeated_notification() {
+            let words = ["simulate", "prometheus", "--seeds", "0..7"];
+            let (text, passed) = SimulateCommand::parse_from(words).run().unwrap();
+            assert!(passed, "{text}");
+        }
 
         #[test]
         fn a_campaign_that_leaves_faults_and_checks_unused_fails() {

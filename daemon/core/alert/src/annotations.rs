@@ -12,10 +12,17 @@ use crate::{head, json};
 pub const MAX_ANNOTATIONS: usize = 16;
 
 /// Longer names and texts are cut, in bytes.
-const MAX_TEXT: usize = 1_000;
+pub(crate) const MAX_TEXT: usize = 1_000;
 
-/// The annotations that become links, and their titles.
-const LINKS: [(&str, &str); 2] = [("runbook", "Runbook"), ("dashboard", "Dashboard")];
+/// The annotation with the address of a received alert's rule.
+pub const GENERATOR_URL: &str = "generatorURL";
+
+/// The titles of links, each with the annotations that can have its address. The first one counts.
+const LINKS: [(&str, &[&str]); 3] = [
+    ("Runbook", &["runbook", "runbook_url"]),
+    ("Dashboard", &["dashboard", "dashboard_url"]),
+    ("Source", &[GENERATOR_URL]),
+];
 
 /// Texts by name. None of them is empty.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -27,19 +34,32 @@ impl Annotations {
         self.0.is_empty()
     }
 
-    /// The title and the address of `runbook` and `dashboard`, if they are HTTP addresses.
-    pub fn links(&self) -> impl Iterator<Item = (&'static str, String)> {
-        LINKS.into_iter().filter_map(|(name, title)| Some((title, self.link(name)?)))
+    pub fn all(&self) -> &Tags {
+        &self.0
     }
 
-    /// An annotation as an address that is safe in HTML, Markdown and Slack's markup.
+    /// The title and the address of the runbook, the dashboard and the source, if they are HTTP
+    /// addresses.
+    pub fn links(&self) -> impl Iterator<Item = (&'static str, String)> {
+        LINKS.into_iter().filter_map(|(title, names)| Some((title, self.link(names[0])?)))
+    }
+
+    /// The link that an annotation stands for, as an address that is safe in HTML, Markdown and
+    /// Slack's markup.
     pub fn link(&self, name: &str) -> Option<String> {
-        self.0.get(name).filter(|text| is_link(name, text)).map(|text| percent_encode(text))
+        self.linked(name).map(|(_, address)| percent_encode(address))
+    }
+
+    /// The annotation that has the address of the link which this one stands for.
+    fn linked(&self, name: &str) -> Option<(&'static str, &Str)> {
+        let (_, names) = LINKS.iter().find(|(_, names)| names.contains(&name))?;
+        let mut given = names.iter().filter_map(|name| Some((*name, self.0.get(name)?)));
+        given.find(|(_, text)| text.starts_with("https://") || text.starts_with("http://"))
     }
 
     /// The names and texts of the annotations that are not links.
     pub fn notes(&self) -> impl Iterator<Item = &(Str, Str)> {
-        self.0.iter().filter(|(name, text)| !is_link(name, text))
+        self.0.iter().filter(|(name, _)| self.linked(name).is_none_or(|(link, _)| *link != **name))
     }
 
     /// The annotations that have the same text in all of `others`.
@@ -65,11 +85,6 @@ impl FromIterator<(Str, Str)> for Annotations {
         let given = all.into_iter().filter(|(_, text)| !text.is_empty()).take(MAX_ANNOTATIONS);
         Self(given.map(|(name, text)| (head(&name, MAX_TEXT), head(&text, MAX_TEXT))).collect())
     }
-}
-
-fn is_link(name: &str, text: &str) -> bool {
-    LINKS.iter().any(|(link, _)| *link == name)
-        && (text.starts_with("https://") || text.starts_with("http://"))
 }
 
 /// An address may contain tags, which are untrusted. They must not be able to end a link.

@@ -412,6 +412,9 @@ impl Body {
 
     /// Default details are rendered on each call.
     pub fn details(&self) -> Str {
+        if self.source.is_received() && self.why_ended.is_none() {
+            return self.received_details();
+        }
         self.details.text(self)
     }
 
@@ -437,7 +440,7 @@ impl Body {
     pub fn state(&self) -> EventState {
         EventState {
             message: self.message.clone(),
-            details: head(&self.details(), MAX_EVENT_BYTES),
+            details: head(&self.details.text(self), MAX_EVENT_BYTES),
             time: self.time,
             duration: self.duration,
             level: self.level,

@@ -19,6 +19,7 @@ mod level;
 mod placeholder;
 mod position;
 mod reading;
+pub mod received;
 mod source;
 mod tags;
 
@@ -39,7 +40,7 @@ pub mod sample;
 #[cfg(test)]
 mod tests;
 
-pub use annotations::{Annotations, MAX_ANNOTATIONS};
+pub use annotations::{Annotations, GENERATOR_URL, MAX_ANNOTATIONS};
 pub use condition_values::ConditionValues;
 pub use data::{AlertData, template_tags, template_value};
 pub use details::{Details, ServerInfo, escape_html};

@@ -30,6 +30,12 @@ pub struct Reading {
     /// See [`Body::insertions`].
     #[serde(default)]
     pub insertions: Insertions,
+    /// For a received alert whose last copy has expired: when that copy arrived.
+    #[serde(default)]
+    pub stale_since: Option<Time>,
+    /// For a received alert: the longest time for which any of its copies was valid.
+    #[serde(default)]
+    pub valid_minutes: u32,
 }
 
 impl Reading {
@@ -59,6 +65,8 @@ impl Reading {
             } else {
                 body.insertions.clone()
             },
+            stale_since: None,
+            valid_minutes: 0,
         }
     }
 

@@ -1,6 +1,7 @@
 //! What raised an event. The names are those of the original, and only this file knows their form.
 
 use std::fmt;
+use std::sync::LazyLock;
 
 use model::Str;
 use serde::{Deserialize, Serialize};
@@ -10,6 +11,8 @@ use crate::HandlerName;
 const NODE_PREFIX: &str = "main:";
 const AGGREGATE_PREFIX: &str = "aggregate:";
 
+static RECEIVED: LazyLock<Str> = LazyLock::new(|| "received".into());
+
 /// What raised an event. It is stored and sent as its name.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(from = "Str", into = "Str")]
@@ -18,7 +21,8 @@ pub enum Source {
     Node(AnonymousTopic),
     /// An `aggregate` handler: `aggregate:TOPIC:HANDLER`.
     Aggregate(Str),
-    /// A service test, or unknown (empty) for a state that was imported.
+    /// A [received](crate::received) alert, a service test, or unknown (empty) for a state that
+    /// was imported.
     Other(Str),
 }
 
@@ -39,6 +43,15 @@ impl Source {
 
     pub fn for_aggregate(HandlerName { topic, handler }: &HandlerName) -> Self {
         Self::Aggregate(format!("{AGGREGATE_PREFIX}{topic}:{handler}").into())
+    }
+
+    pub fn received() -> Self {
+        Self::Other(RECEIVED.clone())
+    }
+
+    /// True for an alert that was posted to `/api/v2/alerts`.
+    pub fn is_received(&self) -> bool {
+        matches!(self, Self::Other(name) if *name == *RECEIVED)
     }
 
     /// For an alert node, this is its anonymous topic.

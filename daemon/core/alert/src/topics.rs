@@ -332,6 +332,11 @@ impl Topics {
         states.max_by_key(|entry| (entry.level(), entry.time())).map(Entry::state)
     }
 
+    /// The number of further states that a topic can store.
+    pub fn room(&self, topic: &str) -> usize {
+        self.limits.states.saturating_sub(self.any(topic).map_or(0, |topic| topic.states.len()))
+    }
+
     /// The number of events that were not stored because their topic was full.
     pub fn overflowed(&self) -> u64 {
         self.overflowed

@@ -158,11 +158,27 @@ impl Handler {
     /// True if the handler matches an alert in this state, regardless of earlier events. The state
     /// of the functions in its `match` does not change.
     pub fn takes(&self, event: &Event) -> bool {
-        self.matching.as_ref().is_none_or(|matching| matching.takes(event))
+        self.exclusion(event).is_none()
+            && self.matching.as_ref().is_none_or(|matching| matching.takes(event))
+    }
+
+    /// The condition that a received alert fails, whatever the handler's `match` says.
+    fn exclusion(&self, event: &Event) -> Option<&'static str> {
+        if event.body.is_never_sent() {
+            Some("a severity other than none")
+        } else if event.body.source.is_received() && self.action.kind.name == "alertmanager" {
+            // The alert could come back from there.
+            Some("an alert that wasn't posted to /api/v2/alerts")
+        } else {
+            None
+        }
     }
 
     /// The condition that keeps the handler from [taking](Self::takes) an alert.
     pub fn mismatch(&self, event: &Event) -> Option<Mismatch> {
+        if let Some(condition) = self.exclusion(event) {
+            return Some(Mismatch::new(condition.to_owned(), &[], event));
+        }
         self.matching.as_ref().filter(|matching| !matching.takes(event))?.mismatch(event)
     }
 
@@ -174,7 +190,8 @@ impl Handler {
 
     /// False only if the handler is certain not to match the event, whatever came before it.
     pub(crate) fn may_take(&self, event: &Event) -> bool {
-        self.matching.as_ref().is_none_or(|matching| matching.may_take(event))
+        self.exclusion(event).is_none()
+            && self.matching.as_ref().is_none_or(|matching| matching.may_take(event))
     }
 
     pub fn has_match(&self) -> bool {
@@ -240,6 +257,9 @@ impl Handler {
 
     /// Evaluates the handler's `match`. Without one, every event matches.
     pub fn judge(&self, event: &Event) -> Verdict {
+        if self.exclusion(event).is_some() {
+            return Verdict::Filtered;
+        }
         match self.matching.as_ref().map_or(Ok(true), |matching| matching.matches(event)) {
             Ok(true) => Verdict::Matched,
             Ok(false) => Verdict::Filtered,

@@ -10,7 +10,7 @@ use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use alert::{Body, Level, head, join_key, text_of};
+use alert::{Annotations, Body, Level, Source, head, join_key, text_of};
 use model::{Str, Time, Value};
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
@@ -75,6 +75,9 @@ pub struct AlertRecord {
     pub tags: BTreeMap<Str, Str>,
     /// Fields of the point that determined the level.
     pub fields: BTreeMap<Str, Json>,
+    /// Only a received alert has them here, because it has no rule in which to look them up.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub annotations: BTreeMap<Str, Str>,
     pub deliveries: Vec<DeliveryRecord>,
 }
 
@@ -105,6 +108,11 @@ pub struct DeliveryRecord {
     /// True for a filtered delivery whose alert may have been false.
     #[serde(default, rename = "withdrawn", skip_serializing_if = "is_default")]
     pub is_withdrawn: bool,
+}
+
+/// See [`AlertRecord::annotations`].
+fn stored_annotations(source: &Source, annotations: &Annotations) -> BTreeMap<Str, Str> {
+    annotations.all().iter().filter(|_| source.is_received()).cloned().collect()
 }
 
 fn is_default<T: Default + PartialEq>(value: &T) -> bool {
@@ -203,6 +211,11 @@ impl AlertRecord {
         self.ends.is_some() || self.why_ended.is_some()
     }
 
+    /// True for an alert that was posted to `/api/v2/alerts`.
+    pub fn is_received(&self) -> bool {
+        self.task.is_empty() && Source::from(self.node.clone()).is_received()
+    }
+
     /// The stored part of an alert.
     pub fn new(body: &Body, deliveries: Vec<DeliveryRecord>) -> Self {
         let raised = deliveries.first().map_or(body.time, |delivery| delivery.at);
@@ -234,6 +247,7 @@ impl AlertRecord {
                 .take_while(|(name, value)| fit_in(&mut room_for_fields, name, text_of(value)))
                 .map(|(name, value)| (name.clone(), json_of(value)))
                 .collect(),
+            annotations: stored_annotations(&body.source, &data.annotations),
             deliveries,
         }
     }

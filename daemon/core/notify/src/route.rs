@@ -48,9 +48,12 @@ pub fn route(handlers: &Handlers, event: &Event) -> Vec<Route> {
 pub fn is_unrouted(handlers: &Handlers, event: &Event) -> bool {
     let mut all = handlers.for_topic(&event.topic).peekable();
     let Body { level, source, data, .. } = &*event.body;
-    let needs_handler =
-        || !data.task.is_empty() && handlers.external(source.name()).next().is_none();
+    let needs_handler = || {
+        source.is_received()
+            || (!data.task.is_empty() && handlers.external(source.name()).next().is_none())
+    };
     *level != Level::Ok
+        && !event.body.is_never_sent()
         && (all.peek().is_some() || needs_handler())
         && !all.any(|handler| handler.takes(event))
 }

@@ -9,7 +9,7 @@
 //!
 //! For an earlier time, `earlier_time` puts a replay in the place of the running task. An
 //! alert that has ended, or was firing at an earlier time, is a `past_incident`. A caller who may
-//! not read the rule gets only that, from `without_rule`.
+//! not read the rule gets only that, from `without_rule`. A `received` alert has no rule here.
 
 mod course;
 mod earlier_time;
@@ -23,6 +23,7 @@ mod points;
 mod queries;
 mod ranking;
 mod reasons;
+mod received;
 mod rule;
 mod sample;
 mod selection;
@@ -137,6 +138,9 @@ struct Inquiry<'a> {
 /// See the other variants, too. A task that is disabled or invalid is an explanation, not an error.
 pub async fn explain(app: &App, question: Question) -> ExplainResult<Explanation> {
     let subject = Box::pin(subject::find(app, &question)).await?;
+    if received::is_about(&subject) {
+        return received::explain(app, subject).await;
+    }
     if question.access == Access::Alerts {
         return without_rule::explain(app, subject).await;
     }

@@ -18,8 +18,7 @@ pub mod output;
 pub mod definition;
 pub mod runner;
 
-/// The topic in which the cluster raises its own problems.
-pub const PROBLEMS_TOPIC: &str = "kapacitor";
+pub use alert::received::PROBLEMS_TOPIC;
 
 /// Ends a test that would hang. It is far longer than anything takes, even on a busy machine.
 #[cfg(test)]

@@ -172,6 +172,7 @@ mod tests {
             message: "disk is full".into(),
             tags: BTreeMap::new(),
             fields: BTreeMap::new(),
+            annotations: BTreeMap::new(),
             deliveries,
         };
         use DeliveryState::{Done, Filtered, Refused, Sent, Silenced, Unhandled};

@@ -83,6 +83,7 @@ impl Events {
         let unreported = unreported.into_values().filter(|saved| saved.candidate.is_some());
         let waiting = self.restore_reports(reports, unreported);
         self.restore_states(states.into_values());
+        self.restore_received();
         self.reindex_inhibitions();
         self.restore_windows(collected);
         self.observe_restored(waiting);

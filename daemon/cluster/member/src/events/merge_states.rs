@@ -26,7 +26,7 @@ impl Events {
         };
         let origin = &mut theirs.state.origin;
         // An OK state without texts has no origin either.
-        if origin.task.is_empty() {
+        if origin.task.is_empty() && !origin.source.is_received() {
             *origin = own.origin.clone();
         }
         let is_same_alert = origin.source == own.origin.source

@@ -45,7 +45,10 @@ impl Events {
             self.match_handlers(before.as_deref(), &event)
         };
         self.enqueue(&event, handlers, None);
-        self.push_state(&event.topic, &event.body);
+        // All members raise a received alert themselves, which they wouldn't once they had its state.
+        if !event.body.source.is_received() || event.forced.is_some() {
+            self.push_state(&event.topic, &event.body);
+        }
         self.publish(&event);
     }
 

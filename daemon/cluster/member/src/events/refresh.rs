@@ -43,7 +43,7 @@ impl Events {
         self.reading_changed(topic, id, refreshed);
     }
 
-    fn reading_changed(&mut self, topic: &Str, id: &Str, refreshed: Refreshed) {
+    pub(super) fn reading_changed(&mut self, topic: &Str, id: &Str, refreshed: Refreshed) {
         let Some(state) = self.states.last_event(topic, id) else { return };
         if let Some(reading) = &state.body.reading {
             let handlers: Vec<_> =

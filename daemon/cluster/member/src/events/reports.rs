@@ -39,6 +39,7 @@ impl Events {
     /// Call this after the state of an id has changed.
     pub(super) fn state_changed(&mut self, topic: &Str, id: &Str) {
         let state = self.states.last_event(topic, id);
+        self.follow_received(topic, id, state.as_deref());
         self.index_inhibitions(topic, id, state.as_deref());
         self.group_messages.follow_inhibitions(self.now.wall, &self.states);
         let is_unrouted = self.unrouted.contains(topic, id);

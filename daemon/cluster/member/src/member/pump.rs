@@ -49,6 +49,11 @@ impl Member {
             Effect::Send(to, message) => self.queue_message(to, message),
             Effect::PushState(to, key) => self.push_row(to, SharedTable::States, key),
             Effect::PushReport(key) => self.push_to_all(SharedTable::Reports, key.0),
+            Effect::PushLeases(to, keys) => {
+                for key in keys {
+                    self.push_row(to, SharedTable::Leases, key.into());
+                }
+            }
             Effect::TasksChanged => {
                 self.tasks_version += 1;
                 self.push_to_all(SharedTable::Tasks, 0);

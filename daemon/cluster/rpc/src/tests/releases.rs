@@ -77,6 +77,23 @@ fn what_earlier_releases_wrote_means_the_same() {
     let tasks = TaskList { behaviour: 1, default_ids: vec![rule], ..Default::default() };
     recording.check("default IDs", &tasks);
     recording.check("counted change", &Event { same_change_from: Some(Time(1)), ..event() });
+    let labels = [("alertname".into(), "A".into()), ("host".into(), "a".into())];
+    let alert = alert::received::ReceivedAlert::new(labels, [], "http://p").expect("valid");
+    recording.check("ID of a received alert", &alert.id);
+    let reading = alert::Reading::from_body(&alert.body(Time(1)));
+    let reading = alert::Reading { stale_since: Some(Time(2)), valid_minutes: 10, ..reading };
+    recording.check("stale reading", &reading);
+    let lease = LeaseRow {
+        key: 1,
+        level: alert.level,
+        stamp: Time(2),
+        status: LeaseStatus::Disputed,
+        left: Duration(3),
+        valid_minutes: 5,
+        resolved_at: Time(4),
+        copy: Some(FiringCopy { topic: "t".into(), alert, starts_at: Time(1) }.into()),
+    };
+    recording.check("leases", &SharedRows { leases: vec![lease], ..Default::default() });
     expect_file!["recorded.txt"].assert_eq(recording.text());
 }
 

@@ -52,11 +52,17 @@ pub(super) struct Receiver {
     incidents: BTreeMap<String, Belief>,
     /// When it has stopped believing in which alert.
     pub(super) ends: Vec<(Duration, Subject)>,
+    /// The time, the ID and the level of each notification that it has accepted.
+    told: Vec<(Duration, Str, Level)>,
 }
 
 impl Receivers {
     pub(super) fn behave(&mut self, address: Address, behaviour: Behaviour) {
         self.0.entry(address).or_default().behaviour = behaviour;
+    }
+
+    pub(crate) fn told(&self, address: u32) -> &[(Duration, Str, Level)] {
+        self.0.get(&address).map_or(&[], |receiver| &receiver.told)
     }
 
     /// Handles an attempt. Returns its outcome, and a line for the story.
@@ -93,6 +99,7 @@ impl Receivers {
             body.message.replace('\n', "; ")
         );
         if matches!(receiver.behaviour, Behaviour::Accepts | Behaviour::LosesResponses) {
+            receiver.told.push((now, body.id.clone(), body.level));
             receiver.learn(now, key, firing_in(event, is_group));
         }
         (outcome, line)

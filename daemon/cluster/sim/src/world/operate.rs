@@ -169,6 +169,23 @@ impl World {
     }
 
     /// Sets the offset of a machine's wall clock, in nanoseconds.
+    /// True if a request to `/api/v2/alerts` would reach a process.
+    pub(crate) fn takes_alerts(&self, n: usize) -> bool {
+        self.machines[n].is_up() && !self.network.offline.contains(&n)
+    }
+
+    /// Posts alerts to a machine. Like Prometheus, it doesn't retry.
+    pub(crate) fn post_alerts(&mut self, n: usize, alerts: Vec<alert::received::PostedAlert>) {
+        let moment = self.moment(n);
+        let is_reached = self.takes_alerts(n);
+        let Some(member) = self.machines[n].member.as_mut().filter(|_| is_reached) else { return };
+        let result = member.receive(moment, &alert::received::DEFAULT_TOPIC.into(), alerts);
+        if let Err(error) = result {
+            self.say(|| format!("m{n} refuses alerts: {error}"));
+        }
+        self.drain(n);
+    }
+
     pub(crate) fn set_skew(&mut self, n: usize, skew: i64) {
         let machine = &mut self.machines[n];
         let expected = machine.wall(self.now);

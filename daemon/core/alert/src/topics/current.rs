@@ -50,7 +50,7 @@ impl CurrentAlert {
 
 impl Entry {
     fn current(&self, topic: &Str, key: &Str) -> CurrentAlert {
-        let (message, duration, origin, why_ended) = match self {
+        let (message, duration, mut origin, why_ended) = match self {
             Self::Event(event) => {
                 let body = &event.body;
                 (&body.message, body.duration, event.origin(), &body.why_ended)
@@ -59,6 +59,10 @@ impl Entry {
                 (&state.message, state.duration, state.origin.clone(), &state.why_ended)
             }
         };
+        // A received alert has no events but its changes of level, however long it lasts.
+        if let Some(reading) = self.reading().filter(|_| origin.source.is_received()) {
+            origin.annotations = reading.annotations.clone();
+        }
         let level = self.level();
         let time = self.time();
         let message = self.reading().map_or(message, |reading| &reading.message).clone();

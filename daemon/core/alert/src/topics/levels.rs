@@ -90,7 +90,7 @@ impl Topics {
                 };
                 (source, TopicLevel { id: split_key(key).0, group, level: entry.level() })
             });
-            let firing: Vec<_> = firing.collect();
+            let firing: Vec<_> = firing.filter(|(source, _)| !source.is_received()).collect();
 
             let mut by_source = FxHashMap::default();
             for (source, TopicLevel { id, group, level }) in firing {

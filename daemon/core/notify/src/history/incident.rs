@@ -176,6 +176,7 @@ impl AlertRecord {
             message: alert.message.clone(),
             tags: origin.alert_tags().iter().map(|(k, v)| (k.clone(), v.clone())).collect(),
             fields: BTreeMap::new(),
+            annotations: super::stored_annotations(&origin.source, &origin.annotations),
             deliveries: Vec::new(),
         }
     }
@@ -354,11 +355,18 @@ impl Incident {
             && alert.since <= self.last().time
     }
 
-    /// The alert as it was at its peak. The history has no annotations.
+    /// The alert as it was at its peak. The history has only the annotations of received alerts.
     pub fn to_alert(&self, topic: &str) -> CurrentAlert {
-        let AlertRecord { id, rule, level, message, time, task, node, tags, .. } = self.peak();
+        let AlertRecord { id, rule, level, message, time, task, node, tags, annotations, .. } =
+            self.peak();
+        let is_received = self.peak().is_received();
         let origin = EventOrigin {
-            source: Source::for_node(None, task, node),
+            source: if is_received {
+                Source::received()
+            } else {
+                Source::for_node(None, task, node)
+            },
+            annotations: annotations.clone().into_iter().collect(),
             task: task.clone(),
             tags: tags.clone().into_iter().collect(),
             ..EventOrigin::default()

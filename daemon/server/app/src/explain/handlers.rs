@@ -398,6 +398,9 @@ pub(super) fn recorded_events(record: &AlertRecord) -> Vec<Event> {
     let mut body = Body::from_rows(&record.id, "", record.time, Vec::new());
     body.level = record.level;
     body.data.task = record.task.clone();
+    if record.is_received() {
+        body.source = Source::received();
+    }
     body.data.tags = record.tags.clone().into_iter().collect();
     let body = Arc::new(body);
     let topics: BTreeSet<_> = record.deliveries.iter().map(|delivery| &delivery.topic).collect();

@@ -160,6 +160,7 @@ pub(super) mod tests {
             message: "".into(),
             tags: BTreeMap::new(),
             fields: BTreeMap::new(),
+            annotations: BTreeMap::new(),
             deliveries: Vec::new(),
         };
         Incident::split(changes.iter().map(record).collect())

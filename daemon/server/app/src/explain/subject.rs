@@ -218,7 +218,8 @@ async fn current_alerts(
     let list = |alerts: &AlertSnapshot| -> Vec<Current> {
         let listed =
             alerts.listed(&selection).into_iter().filter(|ListedAlert { alert, .. }| {
-                alert.level > Level::Ok && is_wanted(alert) && is_enabled(&alert.origin.task)
+                let is_live = alert.origin.source.is_received() || is_enabled(&alert.origin.task);
+                alert.level > Level::Ok && is_wanted(alert) && is_live
             });
         let own = |listed: ListedAlert<'_>| Current {
             alert: listed.alert.clone(),

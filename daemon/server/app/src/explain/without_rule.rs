@@ -18,16 +18,23 @@ use crate::App;
 const LIMITED: &str = "The rule's conditions and data are only shown with the api permission.";
 
 pub(super) async fn explain(app: &App, subject: Subject) -> ExplainResult<Explanation> {
-    let series = &subject.selection.tags;
-    let mut explanation = match (&subject.current, &subject.incident) {
-        (Some(current), _) => explain_current(app, series, current).await?,
-        (None, Some(incident)) => {
-            past_incident::explain(app, None, series, incident, &Past::withheld()).await?
-        }
-        (None, None) => return Err(ExplainError::NeedsRules),
-    };
+    let mut explanation = explain_notifications(app, &subject).await?;
     explanation.notes.push(LIMITED.to_owned());
     Ok(explanation)
+}
+
+pub(super) async fn explain_notifications(
+    app: &App,
+    subject: &Subject,
+) -> ExplainResult<Explanation> {
+    let series = &subject.selection.tags;
+    match (&subject.current, &subject.incident) {
+        (Some(current), _) => explain_current(app, series, current).await,
+        (None, Some(incident)) => {
+            past_incident::explain(app, None, series, incident, &Past::withheld()).await
+        }
+        (None, None) => Err(ExplainError::NeedsRules),
+    }
 }
 
 async fn explain_current(

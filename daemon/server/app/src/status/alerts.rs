@@ -118,6 +118,11 @@ impl AlertSnapshot {
                 if disabled.is_empty() { Vec::new() } else { member.firing_alerts(is_closed) };
             let mut alerts = closed.into_iter().chain(topics.alerts(Level::Ok));
             let copied: Vec<_> = alerts.by_ref().take(MAX_ALERTS).collect();
+            let received = copied.iter().filter(|alert| alert.origin.source.is_received());
+            let stale = received.filter_map(|alert| {
+                let since = topics.reading(&alert.topic, &alert.id)?.stale_since?;
+                Some(((Str::default(), alert.id.clone()), since))
+            });
             let inhibited = copied.iter().filter_map(|alert| {
                 let cause = member.inhibition_rules().cause_of_alert(alert)?;
                 Some(((alert.topic.clone(), alert.key_in_topic()), cause.to_string().into()))
@@ -125,9 +130,9 @@ impl AlertSnapshot {
             Self {
                 now: clock::now(),
                 inhibited: inhibited.collect(),
+                without_data: stale.collect(),
                 alerts: copied,
                 held: Vec::new(),
-                without_data: BTreeMap::new(),
                 is_incomplete: alerts.next().is_some_and(|alert| alert.level > Level::Ok),
                 disabled,
                 silences: member.silences().cloned().collect(),
@@ -144,10 +149,11 @@ impl AlertSnapshot {
         let list = inspect::alerts::read(&app.tasks, &tasks, selector).await;
         self.held = list.held;
         self.is_incomplete |= list.is_incomplete;
-        self.without_data = list.without_data.into_iter().collect();
+        self.without_data.extend(list.without_data);
     }
 
-    /// When the data of an alert stopped. This is known only after [`Self::ask_tasks`].
+    /// When the data of an alert stopped. For a task's alert, this is known only after
+    /// [`Self::ask_tasks`].
     pub fn no_data_since(&self, alert: &CurrentAlert) -> Option<Time> {
         self.without_data.get(&(alert.origin.task.clone(), alert.id.clone())).copied()
     }

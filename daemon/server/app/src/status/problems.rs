@@ -22,6 +22,7 @@ mod share;
 mod sideloads;
 mod silent_databases;
 mod storage;
+mod watchdog;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;

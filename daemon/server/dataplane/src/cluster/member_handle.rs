@@ -17,9 +17,13 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
 use std::thread;
 use std::time::Duration;
 
+use alert::received::PostedAlert;
 use alert::{Event, EventState, TopicReader};
 pub use disk::{Disk, RECORD_KIND};
-use member::{Callee, Command, CommandError, Done, InboundId, Input, Member, Now, Output, Ticket};
+use member::{
+    Callee, Command, CommandError, Done, InboundId, Input, Member, NotReceived, Now, Output, Ticket,
+};
+use model::Str;
 use parking_lot::RwLock;
 use platform::system::audit::Actor;
 use platform::system::memory::Share;
@@ -67,6 +71,7 @@ enum Message {
     Packet(SocketAddr, Vec<u8>),
     Raise(Vec<Event>, Arc<QueuedEvents>),
     Raised(oneshot::Sender<()>),
+    Receive(Str, Vec<PostedAlert>, oneshot::Sender<Result<(), NotReceived>>),
     Command(Command, Arc<Actor>, oneshot::Sender<Result<Done, CommandError>>),
     Request(Header, Request, oneshot::Sender<Answer>),
     Sync(SocketAddr, Vec<u8>, oneshot::Sender<Vec<u8>>),
@@ -180,6 +185,18 @@ impl MemberHandle {
     /// Waits until the member has handled all earlier events, which may be delayed by the disk.
     pub async fn raised(&self) {
         let _ = self.ask(Message::Raised).await;
+    }
+
+    /// See [`Member::receive`].
+    ///
+    /// # Errors
+    /// [`Gone`] if this member is shutting down.
+    pub async fn receive(
+        &self,
+        topic: Str,
+        alerts: Vec<PostedAlert>,
+    ) -> Result<Result<(), NotReceived>, Gone> {
+        self.ask(|answer| Message::Receive(topic, alerts, answer)).await.map_err(|_| Gone)
     }
 
     /// Ends the thread after all earlier messages. Later messages are discarded.
@@ -379,6 +396,9 @@ impl<E: Executor> Driver<E> {
             Message::Raised(reached) => {
                 self.waiting.push_back(Waiting::Marker(reached));
                 self.raise_waiting();
+            }
+            Message::Receive(topic, alerts, answer) => {
+                let _ = answer.send(self.member.receive(now(), &topic, alerts));
             }
             Message::Command(command, actor, answer) => {
                 let ticket = Ticket(self.number());

@@ -66,16 +66,20 @@ pub(super) async fn show(app: AppState, viewer: Viewer, params: Params) -> PageR
         let incident = ["topic", "id", "rule", "at"].map(|name| (name, params.get(name)));
         address("alert", incident.into_iter().chain([("range", range)]))
     };
+    let is_received = story.alert.origin.source.is_received();
     let content = block_in_place(|| {
         html! {
-            (heading(&app, &story, task.is_some(), &viewer))
+            (heading(&app, &story, task.is_some() || is_received, &viewer))
+            @if let Some(since) = story.present.stale_since.filter(|_| story.is_firing) {
+                p #stale .notice .warning { "This alert is stale: it hasn't arrived since " (moment(since)) "." }
+            }
             @if let Some(since) = inspection.no_data_since {
                 p #no-data .notice .warning { "No data since " (moment(since)) ", so this alert cannot recover." }
             }
             div #columns .columns {
                 div {
                     (card("Notifications", &told(&story)))
-                    (values.card(range_address))
+                    @if !is_received { (values.card(range_address)) }
                     (card("Timeline", &timeline(&story, shows_script)))
                 }
                 div {
@@ -173,6 +177,9 @@ fn heading(app: &App, story: &Story, offers_explain: bool, viewer: &Viewer) -> H
                 }
                 @if let Some(Ok(link)) = &link {
                     a #dashboard .button href=(cut(link, 4 * PARAGRAPH)) rel="noreferrer" { "Dashboard" }
+                }
+                @if let Some(source) = annotations.link(alert::GENERATOR_URL) {
+                    a #source .button href=(source) rel="noreferrer" { "Source" }
                 }
                 @if offers_explain { a #why .button href=(explain_address(story)) { "Explain" } }
                 @if viewer.may(Needs::Silence) {
@@ -309,7 +316,7 @@ fn about(story: &Story, shows_fields: bool) -> Html {
         dl {
             @if alert.message.chars().nth(LINE).is_some() { dt { "Message" } dd .text { (cut(&alert.message, PARAGRAPH)) } }
             @if !details.is_empty() { dt { "Details" } dd .text { (details) } }
-            @if *is_firing {
+            @if *is_firing || origin.source.is_received() {
                 @for (name, text) in origin.annotations.notes() { dt { (cut(name, NAME)) } dd .text { (text) } }
             }
             @if !tags.is_empty() {

@@ -8,7 +8,7 @@ use alert::{GroupKey, Level};
 use dedup::QueueId;
 use model::MemberId;
 use model::wire::encode;
-use rpc::SharedTable::{self, OkStates, Positions, Registers, Reports, States, Tasks};
+use rpc::SharedTable::{self, Leases, OkStates, Positions, Registers, Reports, States, Tasks};
 use rpc::{Digests, RowKey, SharedRows, TaskList, TopicState};
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -52,6 +52,8 @@ impl Member {
             States => states != 0,
             OkStates => ok_states != 0,
             Reports => reports != 0,
+            // Senders repeat their alerts, which repairs whatever a push has missed.
+            Leases => false,
         }
     }
 
@@ -81,6 +83,7 @@ impl Member {
                 let reports = self.events.group_messages().reporter().reports_from(GroupKey(from));
                 Box::new(reports.map(|(GroupKey(key), report)| (key, report.hash())))
             }
+            Leases => Box::new(std::iter::empty()),
         }
     }
 
@@ -107,6 +110,12 @@ impl Member {
                 let report = self.events.group_messages().reporter().report(GroupKey(key));
                 report.map_or(0, |report| encode(rows.reports.push_mut(report.clone())).len())
             }
+            Leases => {
+                let leases = self.events.lease_rows(key as u64).into_iter();
+                let copy_bytes = |copy: &rpc::FiringCopy| copy.topic.len() + copy.alert.weight();
+                let bytes = |row: &rpc::LeaseRow| 64 + row.copy.as_deref().map_or(0, copy_bytes);
+                leases.map(|row| bytes(rows.leases.push_mut(row))).sum()
+            }
         }
     }
 
@@ -126,6 +135,10 @@ impl Member {
         {
             peer.tasks_version = Some(list.version);
             self.events.set_tasks_of(from, list);
+        }
+        if !rows.leases.is_empty() {
+            self.follow_reach();
+            self.events.merge_leases(from, rows.leases);
         }
         for report in rows.reports {
             self.events.merge_report(report);

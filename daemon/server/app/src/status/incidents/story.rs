@@ -64,6 +64,8 @@ pub struct Present {
     alert: Option<CurrentAlert>,
     /// The details of its last event, as HTML for emails.
     pub details: String,
+    /// When a received alert last arrived, if it is stale.
+    pub stale_since: Option<Time>,
     /// Includes those that have ended in the last day.
     pub silences: Vec<Silence>,
     /// The cause and the rule, if an inhibition rule holds the alert back.
@@ -243,6 +245,7 @@ impl Present {
             alert.as_ref().and_then(|alert| member.inhibition_rules().cause_of_alert(alert));
         Self {
             inhibited_by: cause.map(|cause| cause.to_string()),
+            stale_since: topics.reading(topic, key).and_then(|reading| reading.stale_since),
             alert,
             details: topics
                 .stored(topic, key)
@@ -256,7 +259,7 @@ impl Present {
 
     /// Gives a past alert the annotations of the present one, for the link to its runbook.
     fn annotate(&self, mut past: CurrentAlert) -> CurrentAlert {
-        if let Some(alert) = &self.alert {
+        if let Some(alert) = self.alert.as_ref().filter(|_| past.origin.annotations.is_empty()) {
             past.origin.annotations = alert.origin.annotations.clone();
         }
         past

@@ -87,7 +87,7 @@ const fn kind(name: &'static str, delay: Duration, find: Find) -> ProblemKind {
 }
 
 /// All kinds, the worst first.
-pub(super) const KINDS: [ProblemKind; 46] = [
+pub(super) const KINDS: [ProblemKind; 47] = [
     kind(RESTORED, Duration::ZERO, restored),
     kind(RECEIVER, RETRY, receivers),
     kind(MUTED, Duration::ZERO, super::routing::mutings),
@@ -103,6 +103,7 @@ pub(super) const KINDS: [ProblemKind; 46] = [
     kind("polling", POLL_RETRY, failing_polls),
     kind("no-source", RESTART, unconnected_databases),
     kind("no-points", Duration::ZERO, silent_databases),
+    kind("watchdog", Duration::ZERO, super::watchdog::find),
     kind("memory", Duration::ZERO, super::memory::find),
     kind(TASK_STOPPED, RETRY, stopped_tasks),
     kind(TASK_FAILS, Duration::ZERO, failing_tasks),

@@ -28,6 +28,7 @@ pub(super) struct MemberFacts {
     /// For each topic: one alert that none of its handlers matches, and the number of them.
     pub(super) unrouted: BTreeMap<Str, (Str, u64)>,
     pub(super) shared_ids: Vec<member::SharedId>,
+    pub(super) silent_watchdogs: Vec<member::ReceivedView>,
     /// The active silences that match all alerts.
     pub(super) mutings: Vec<notify::Silence>,
     pub(super) overflowed: u64,
@@ -96,6 +97,7 @@ impl MemberFacts {
         Self {
             unrouted,
             shared_ids: member.shared_ids(),
+            silent_watchdogs: member.silent_watchdogs(),
             mutings: member
                 .silences()
                 .filter(|silence| {

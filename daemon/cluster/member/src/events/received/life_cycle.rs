@@ -1,0 +1,221 @@
+//! The life cycle of a received alert: compares its leases with its state, and names the next step.
+//!
+//! ```text
+//!            firing copy            resolve
+//!     OK ────────────────▶ firing ───────────▶ recovering ──▶ OK, when the lease expires
+//!                            │
+//!                            └─ lease expires ─▶ stale ─────▶ OK, 15 minutes later
+//! ```
+//!
+//! A firing copy leads from recovering and from stale back to firing.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use alert::{Body, Level};
+use model::Time;
+use rpc::{FiringCopy, LeaseStatus};
+
+use super::lease::{DEFAULT_MINUTES, Lease};
+use crate::{Instant, Now};
+
+/// After a change of an alert's level or texts, its rows carry them for this long.
+const NEWS_TIME: Duration = Duration::from_secs(10);
+
+/// What a member has heard about one received alert.
+#[derive(Debug, Default)]
+pub(super) struct Leases {
+    /// At most one for each level, highest first.
+    leases: Vec<Lease>,
+    /// No step is due before this time, unless a copy arrives.
+    pub(super) check_at: Instant,
+    news_until: Instant,
+    /// Its share of the memory limit, in bytes.
+    pub(super) weight: usize,
+}
+
+/// What a member may conclude from copies that haven't arrived.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Trust {
+    pub(super) marks_stale: bool,
+    pub(super) ends_resolved: bool,
+    pub(super) ends_stale: bool,
+}
+
+/// A change of level.
+#[derive(Debug)]
+pub(super) enum Change {
+    /// `heard` is the time at which the copy arrived.
+    Rise {
+        copy: Arc<FiringCopy>,
+        heard: Time,
+    },
+    /// Only a lower level is still firing. Its copy is missing if another member has raised it.
+    Drop {
+        level: Level,
+        copy: Option<Arc<FiringCopy>>,
+        at: Time,
+    },
+    Recover {
+        at: Time,
+    },
+    Lapse,
+}
+
+/// What the state of a firing alert says beside its level and texts. A change of it is saved.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Marks {
+    /// The highest level that hasn't been resolved.
+    pub(super) true_level: Level,
+    pub(super) stale_since: Option<Time>,
+    pub(super) valid_minutes: u32,
+}
+
+impl Marks {
+    pub(super) fn from_state(state: &Body) -> Self {
+        let reading = state.reading.as_deref();
+        Self {
+            true_level: state.true_level(),
+            stale_since: reading.and_then(|reading| reading.stale_since),
+            valid_minutes: reading.map_or(0, |reading| reading.valid_minutes).max(DEFAULT_MINUTES),
+        }
+    }
+}
+
+impl Leases {
+    pub(super) fn is_empty(&self) -> bool {
+        self.leases.is_empty()
+    }
+
+    pub(super) fn iter(&self) -> impl Iterator<Item = &Lease> {
+        self.leases.iter()
+    }
+
+    pub(super) fn get(&self, level: Level) -> Option<&Lease> {
+        self.leases.iter().find(|lease| lease.level == level)
+    }
+
+    pub(super) fn get_or_add(&mut self, level: Level) -> &mut Lease {
+        let at = self.leases.partition_point(|lease| lease.level > level);
+        if self.get(level).is_none() {
+            self.leases.reserve_exact(1);
+            self.leases.insert(at, Lease::new(level));
+        }
+        &mut self.leases[at]
+    }
+
+    pub(super) fn note_news(&mut self, now: Instant) {
+        self.news_until = now + NEWS_TIME;
+    }
+
+    /// True if another member may lack the level or the texts of the alert's state.
+    pub(super) fn has_news(&self, now: Instant) -> bool {
+        now < self.news_until
+    }
+
+    pub(super) fn assume_renewal(&mut self, now: Instant) {
+        for lease in &mut self.leases {
+            lease.assume_renewal(now);
+        }
+        self.check_at = self.check_at.min(self.next_deadline(now));
+    }
+
+    /// Adapts the leases to a state, which may come from the disk, a user or another member.
+    pub(super) fn follow(&mut self, now: Now, state: Option<&Body>) {
+        let level = state.map_or(Level::Ok, |state| state.level);
+        // A copy from before the state must not raise the alert again.
+        let changed_at = state.map(|state| state.time).filter(|time| *time <= now.wall);
+        let may_rise = |lease: &Lease| {
+            lease.copy.is_some()
+                && Instant::from(now) < lease.expires
+                && changed_at < Some(lease.stamp)
+        };
+        self.leases.retain(|lease| lease.level <= level || may_rise(lease));
+
+        if let Some(state) = state.filter(|_| level != Level::Ok && self.get(level).is_none()) {
+            let lease = self.get_or_add(level);
+            lease.valid_minutes = Marks::from_state(state).valid_minutes;
+            if state.is_recovering() {
+                lease.status = LeaseStatus::Resolved;
+            }
+            lease.assume_renewal(now.into());
+        }
+    }
+
+    /// Call [`Self::follow`] first. A change ends the leases that it leaves behind.
+    pub(super) fn change(
+        &mut self,
+        now: Now,
+        state: Option<&Body>,
+        trust: Trust,
+    ) -> Option<Change> {
+        let level = state.map_or(Level::Ok, |state| state.level);
+        let (highest, lower) = self.leases.split_first_mut()?;
+        if highest.level > level {
+            return Some(Change::Rise { copy: highest.copy.take()?, heard: highest.stamp });
+        }
+
+        let is_watchdog = state.is_some_and(Body::is_watchdog);
+        let is_over = |lease: &Lease| {
+            // A Watchdog that has ended would no longer show that its sender is silent.
+            let ends_stale = trust.ends_stale && !is_watchdog;
+            let may_end = if lease.is_resolved() { trust.ends_resolved } else { ends_stale };
+            may_end && lease.end() <= Instant::from(now)
+        };
+        if !is_over(highest) {
+            self.leases.retain(|lease| !is_over(lease));
+            return None;
+        }
+
+        // The levels of one alert usually end within a minute of each other. The lower one isn't
+        // announced for that minute.
+        let is_resolved = highest.is_resolved();
+        let ended_at = if is_resolved { highest.resolved_at } else { highest.stamp };
+        let at = if ended_at == Time(0) { now.wall } else { ended_at };
+        let goes_on = |lease: &&mut Lease| {
+            let is_current = Instant::from(now) < lease.expiry();
+            !lease.is_resolved() && !is_over(lease) && (is_current || is_resolved)
+        };
+        if let Some(next) = lower.iter_mut().find(goes_on) {
+            let (level, copy) = (next.level, next.copy.take());
+            self.leases.retain(|lease| lease.level <= level);
+            return Some(Change::Drop { level, copy, at });
+        }
+        if !lower.iter().all(is_over) {
+            return None;
+        }
+        let at = lower.iter().map(|lease| lease.resolved_at).fold(at, Time::max);
+        self.leases.clear();
+        Some(if is_resolved { Change::Recover { at } } else { Change::Lapse })
+    }
+
+    /// The marks that a firing state should have.
+    pub(super) fn marks(&self, now: Now, state: &Body, trust: Trust) -> Marks {
+        let old = Marks::from_state(state);
+        let Some(own) = self.get(state.level) else { return old };
+        let mut reached = self.iter().filter(|lease| lease.level <= state.level);
+        let unresolved = reached.find(|lease| lease.status != LeaseStatus::Resolved);
+        let stale_since = if own.is_resolved() || Instant::from(now) < own.expires {
+            None
+        } else if trust.marks_stale && own.expiry() <= Instant::from(now) {
+            let last_copy = if own.stamp == Time(0) { now.wall } else { own.stamp };
+            old.stale_since.or(Some(last_copy))
+        } else {
+            old.stale_since
+        };
+        Marks {
+            true_level: unresolved.map_or(Level::Ok, |lease| lease.level),
+            stale_since,
+            valid_minutes: self
+                .iter()
+                .map(|lease| lease.valid_minutes)
+                .fold(old.valid_minutes, u32::max),
+        }
+    }
+
+    /// The next time at which a lease expires or ends.
+    pub(super) fn next_deadline(&self, now: Instant) -> Instant {
+        let deadlines = self.leases.iter().flat_map(|lease| [lease.expiry(), lease.end()]);
+        deadlines.filter(|at| now < *at).min().unwrap_or(Instant::NEVER)
+    }
+}
