@@ -126,3 +126,21 @@ fn share(world: &mut World, registers: site::Registers) {
     let shared = world.command_now(by, Command::Share(registers));
     assert!(matches!(shared, Some(Ok(_))), "failed to deploy: {shared:?}");
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Each run has a rare order of edits and outages, which the seeds in CI lack.
+    #[test]
+    fn receivers_end_up_right_after_rare_edits() {
+        for (case, seed) in [
+            ("a recovery waits for a handler that no member has", 26_059),
+            ("an alert ends while its handler moves", 27_190),
+            ("a former rule's backlog overwrites another rule's incident", 28_145),
+        ] {
+            let (_, faults) = Run { seed, story: false }.run();
+            assert_eq!(faults, Vec::<String>::new(), "{case}");
+        }
+    }
+}

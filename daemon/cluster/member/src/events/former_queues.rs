@@ -98,8 +98,13 @@ impl Events {
         let gets_ends = event.body.data.recoverable
             && !sender.events_expire()
             && (sender.keeps_incidents() || sender.takes(&event.at(Level::Ok)));
+        // A pager shows the last event for a key, even if that is about another rule's alert.
+        let is_told = |state: &Event| {
+            state.body.level == told
+                && (state.body.data.task == event.body.data.task || !sender.keeps_incidents())
+        };
         match self.truth_after(name, &sender, event) {
-            Some(Truth::Held(holder, state)) if state.body.level != told => {
+            Some(Truth::Held(holder, state)) if !is_told(&state) => {
                 self.resend(&holder, &state, told);
             }
             Some(Truth::Elsewhere | Truth::Ended) if told != Level::Ok && gets_ends => {
