@@ -14,6 +14,7 @@
 mod catch_up;
 mod contact;
 mod fast_clocks;
+mod frontier;
 mod inbox;
 mod lag;
 mod replica;

@@ -23,13 +23,12 @@ use self::phase::{Event, Phase};
 pub use self::serve_state::StateOffer;
 pub use self::source::SourceStatus;
 use crate::catch_up::{CatchUp, Gap, Read};
-use crate::contact::Stall;
+use crate::frontier::Frontier;
 use crate::inbox::{Inbox, Points};
 use crate::lag::{Cause, Lag};
 use crate::state::{CompiledTask, State};
 use crate::state_search::{Ask, Response, Search};
 use crate::timing::{ARRIVAL_TIME, COMPARE_INTERVAL};
-use crate::write_log::{PollProgress, Trust};
 use crate::{Instant, WriteLog};
 
 /// How a task stops.
@@ -90,23 +89,9 @@ pub struct Replica {
     answers: VecDeque<(Instant, Token, Answer)>,
     /// Writes that were missed before this time need no repair, or cannot get one.
     repaired_until: Instant,
-    /// Only points, timeouts and responses from before this time may be handled. Later ones wait,
-    /// because a write that belongs before them may still come.
-    may_run_until: Instant,
-    /// How far timers may run before a write or a probe has to show that there is no gap.
-    trust: Trust,
-    /// Set while a database of the task is polled.
-    polls: Option<PollProgress>,
-    /// The [`Trust::deadman`] for which the task has last asked for a probe.
-    probe_requested: Instant,
-    /// When InfluxDB will have been answering for long enough that all writers have delivered their
-    /// buffers. `None` while the task can't read from it.
-    writers_back: Option<Instant>,
+    frontier: Frontier,
     /// The task's own time. It has handled the writes and timers until then, and none after.
     clock: Now,
-    /// A stall that `clock` has yet to pass, and during which no other member ran. So nobody knows
-    /// when its writes came.
-    unwitnessed_stall: Option<Stall>,
     /// True if InfluxDB was not known to have the last write, but may turn out to have it. That is
     /// so for the first pushed writes, until InfluxDB has listed their measurements.
     may_be_stored: bool,
@@ -182,12 +167,7 @@ impl Replica {
             inbox: Inbox::default(),
             answers: VecDeque::new(),
             repaired_until: Instant::from(now),
-            may_run_until: Instant::START,
-            trust: Trust::FULL,
-            polls: None,
-            probe_requested: Instant::START,
-            writers_back: Some(Instant::START),
-            unwitnessed_stall: None,
+            frontier: Frontier::CLOSED,
             clock: now,
             may_be_stored: false,
             copied_at: None,
@@ -270,7 +250,7 @@ impl Replica {
 
     /// Returns `None` while it has no state, not even that of its previous version.
     pub fn snapshot(&self, now: Time) -> Option<Snapshot> {
-        let is_current = self.inbox.is_empty() && self.is_live() && self.polls.is_none();
+        let is_current = self.inbox.is_empty() && self.is_live() && !self.frontier.is_polled();
         let taken = if is_current { now } else { self.clock.wall.min(now) };
         let has_state = self.has_state() || self.phase.has_inherited();
         has_state.then(|| self.state.snapshot(taken, now))
@@ -414,7 +394,8 @@ impl Replica {
 
     fn poll_caught_up(&mut self) -> Option<Output> {
         // Until the writers are back, their buffers may hold the end of an incident.
-        let has_all_points = self.writers_back.is_some_and(|back| back <= self.clock.into());
+        let has_all_points =
+            self.frontier.writers_back().is_some_and(|back| back <= self.clock.into());
         if self.has_caught_up || !has_all_points || !matches!(self.phase, Phase::Running) {
             return None;
         }

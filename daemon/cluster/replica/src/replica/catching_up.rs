@@ -32,7 +32,7 @@ impl Replica {
     /// state.
     pub(super) fn go_on_after(&mut self, now: Now, has_lost_state: bool) -> Phase {
         // With a stall still to pass, the clock stays, so that `advance_clock` skips that time.
-        if self.unwitnessed_stall.is_none() {
+        if !self.frontier.has_stall_ahead() {
             self.move_clock_to_inbox(now);
         }
 
@@ -149,7 +149,7 @@ impl Replica {
         // A history leaves out the live points, so it must end before the buffers that writers have
         // delivered meanwhile. Otherwise it would close their windows without them.
         if self.fills_gaps()
-            && self.writers_back.is_some()
+            && self.frontier.writers_back().is_some()
             && let Some(oldest) = self.inbox.live_points().map(|point| point.time).min()
         {
             self.state.end_past_points_at(oldest.max(now.wall.minus(self.compiled.catch_up)));

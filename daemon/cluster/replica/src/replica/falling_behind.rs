@@ -22,7 +22,7 @@ impl Replica {
         // say which writes are missing. A task that is not live goes on to `ask`, or it would never
         // start in a process that keeps stalling.
         if log.contact.stalls.is_overdue(now) && self.is_live() {
-            self.may_run_until = Instant::START;
+            self.frontier.close();
             return;
         }
 
@@ -31,11 +31,10 @@ impl Replica {
             self.state.task.seen.is_fed_directly = false;
         }
 
-        self.may_run_until = Instant::NEVER;
         // Timers wait for a probe only if the task could read the points that it finds.
-        self.trust = if self.fills_gaps() { log.trust(self.dbrps()) } else { Trust::FULL };
-        self.check_polls(now, log);
-        self.unwitnessed_stall = self.find_unwitnessed_stall(log);
+        let trust = if self.fills_gaps() { log.trust(self.dbrps()) } else { Trust::FULL };
+        let polls = self.check_polls(now, log);
+        self.frontier.reset(trust, polls, self.find_unwitnessed_stall(log));
         let isolation = self.find_isolation(now, log);
         self.state.task.set_isolation(isolation);
 
@@ -82,7 +81,7 @@ impl Replica {
         }
 
         if !self.is_live() {
-            self.may_run_until = Instant::START;
+            self.frontier.close();
             self.ask(now, log);
             return;
         }
@@ -98,13 +97,11 @@ impl Replica {
     /// the number of the last write that has certainly been passed on.
     pub fn wait_for_writes_after(&mut self, number: u64, log: &WriteLog) {
         for (write, _) in log.own.after(number.max(self.inbox.last_write)) {
-            if write.polled.is_some()
-                && let Some(polls) = &mut self.polls
-            {
-                polls.until = None;
+            if write.polled.is_some() {
+                self.frontier.expect_poll();
             }
             if write.kind != WriteKind::Gap {
-                self.may_run_until = self.may_run_until.min(log.known.first_seen(*write));
+                self.frontier.stop_at(log.known.first_seen(*write));
             }
         }
     }
@@ -120,7 +117,7 @@ impl Replica {
         }
     }
 
-    /// The value of [`Replica::unwitnessed_stall`].
+    /// A stall that the clock has yet to pass, and during which no other member ran.
     fn find_unwitnessed_stall(&self, log: &WriteLog) -> Option<Stall> {
         let stall = log.contact.stall.as_ref()?;
         let must_be_skipped = Instant::from(self.clock) < stall.times.end
@@ -225,12 +222,13 @@ impl Replica {
         if self.has_gap(log) {
             // The write that has ended a gap may seem older than the gap, if another member got it
             // first.
-            self.may_run_until = Instant::START;
+            self.frontier.close();
             return;
         }
         let overdue =
             self.dbrps().iter().filter_map(|dbrp| Some(self.lacking_of(dbrp, log).next()?.since));
-        self.may_run_until = overdue.fold(log.contact.may_run_until(), Instant::min);
+        let first = overdue.fold(log.contact.may_run_until(), Instant::min);
+        self.frontier.stop_at(first);
     }
 
     /// True if the events that the task raises now may be false, should its member be cut off.

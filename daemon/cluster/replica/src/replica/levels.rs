@@ -4,13 +4,14 @@ use engine::{Agreement, World};
 use member::{Now, TopicLevels};
 
 use super::{Phase, Replica};
+use crate::Instant;
 use crate::timing::{GRACE, NO_ANSWER};
 
 impl Replica {
     /// Handles [`member::Output::CompareLevels`]. Call [`Replica::check`] first.
     pub fn compare_levels(&mut self, now: Now, levels: &TopicLevels, world: &dyn World) {
         let is_delayed = self.delay(now.into()) > GRACE;
-        let has_waited_long = self.may_run_until + NO_ANSWER <= now.into();
+        let has_waited_long = !self.frontier.has_passed(Instant::from(now) - NO_ANSWER);
         let is_running = matches!(self.phase, Phase::Running);
         if is_running && !is_delayed && !has_waited_long && self.progress().is_warm {
             let agreement = self.agreement();
@@ -20,7 +21,7 @@ impl Replica {
 
     fn agreement(&self) -> Agreement {
         let has_own_pace = self.compiled.is_batch()
-            || self.polls.is_some()
+            || self.frontier.is_polled()
             || !self.compiled.settings.align_windows
             || self.task().delay().0 > 0
             || self.task().is_waiting()

@@ -10,8 +10,8 @@ use engine::{Outage, SeriesKey, USUAL_AGE, World};
 use member::Now;
 use model::{Duration, Point, Time};
 
-use super::step::Timer;
 use super::{Output, Phase, Replica};
+use crate::frontier::{Timer, Wait};
 use crate::write_log::PollProgress;
 use crate::{Instant, Polled, WriteLog};
 
@@ -36,13 +36,13 @@ impl Replica {
         needs_polls
     }
 
-    /// Updates [`Replica::polls`].
-    pub(super) fn check_polls(&mut self, now: Instant, log: &WriteLog) {
+    /// Returns how far the task's databases have been polled, if any is.
+    pub(super) fn check_polls(&mut self, now: Instant, log: &WriteLog) -> Option<PollProgress> {
         if self.compiled.is_batch() {
-            return;
+            return None;
         }
         let is_requested = self.outputs.iter().any(|output| matches!(output, Output::StartPolling));
-        self.polls = if is_requested {
+        let polls = if is_requested {
             Some(PollProgress::AWAITED)
         } else {
             log.poll_progress(now, self.dbrps())
@@ -51,7 +51,7 @@ impl Replica {
         // The clock is about to pass a failed poll. The task lacks all points since the last good
         // one, which may have been that of another member.
         let task = &mut self.state.task;
-        if self.polls.is_some_and(|polls| polls.until > Some(self.clock.into()))
+        if polls.is_some_and(|polls| polls.until > Some(self.clock.into()))
             && task.outage().is_some_and(|outage| outage.end.is_none())
         {
             task.extend_outage(self.clock.wall);
@@ -59,31 +59,27 @@ impl Replica {
 
         if matches!(self.phase, Phase::Running) {
             let seen = &mut self.state.task.seen;
-            seen.needs_polling = self.polls.is_some_and(|polls| polls.is_needed);
-            if self.polls.is_some() {
+            seen.needs_polling = polls.is_some_and(|polls| polls.is_needed);
+            if polls.is_some() {
                 seen.end_read(self.clock.wall);
             }
         }
-    }
-
-    /// True if the next poll may bring points that belong before this timer. While points are
-    /// pushed as well, only the timers that could report a silence hold those up.
-    pub(super) fn awaits_poll(&self, Timer { due, at }: Timer) -> bool {
-        self.polls.is_some_and(|polls| {
-            polls.clock_limit() <= at
-                || (polls.until <= Some(at) && self.state.task.judges_arrivals(due))
-        })
+        polls
     }
 
     /// True if the first write, which was pushed, has to wait for a poll.
     pub(super) fn push_awaits_poll(&self, now: Now) -> bool {
-        let Some(polls) = self.polls else { return false };
-        if self.inbox.has_begun() || !matches!(self.phase, Phase::Running) {
+        if !self.frontier.is_polled()
+            || self.inbox.has_begun()
+            || !matches!(self.phase, Phase::Running)
+        {
             return false;
         }
-        let is_in_the_way =
-            |timer: Timer| Some(timer.at) <= self.inbox.first_time() && self.awaits_poll(timer);
-        polls.until.is_none() || self.next_timer(now).is_some_and(is_in_the_way)
+        let is_in_the_way = |timer: Timer| {
+            Some(timer.at) <= self.inbox.first_time()
+                && self.frontier.wait_of(timer, &self.state.task) == Some(Wait::Poll)
+        };
+        self.frontier.awaits_first_poll() || self.next_timer(now).is_some_and(is_in_the_way)
     }
 
     /// True for an old point of a poll that makes up for failed ones, if the task was enabled while
@@ -143,7 +139,7 @@ impl Replica {
         let new: Vec<_> = places.iter().map(|place| rest[*place].clone()).collect();
 
         let clock = self.clock.wall;
-        let has_pushes = self.polls.is_none_or(|polls| polls.has_pushes);
+        let has_pushes = self.frontier.has_pushes();
         let task = &mut self.state.task;
         let arrival = clock..if is_timely { clock } else { found.with_wall(now).wall };
         let done = if new.is_empty() { 0 } else { task.handle_stored(clock, arrival, &new, world) };

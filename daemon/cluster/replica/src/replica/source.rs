@@ -37,7 +37,8 @@ impl Replica {
     /// Takes the current status of [`Replica::input`]. Call it before each [`Replica::check`].
     pub fn handle_status(&mut self, now: Now, status: &SourceStatus) {
         let delay = self.compiled.writer_delay().to_std();
-        self.writers_back = status.readable_for.map(|time| Instant::from(now) + delay - time);
+        let writers_back = status.readable_for.map(|time| Instant::from(now) + delay - time);
+        self.frontier.set_writers_back(writers_back);
         let task = &mut self.state.task;
         let was_ongoing = task.outage().is_some_and(|outage| outage.end.is_none());
         task.handle_outage(now.wall, status.outage.as_ref(), status.readable_for.is_some());
@@ -47,7 +48,7 @@ impl Replica {
         if let Some(&Outage { since, end: Some(_), .. }) = task.outage()
             && was_ongoing
             && since < earliest
-            && self.polls.is_some()
+            && self.frontier.is_polled()
             && self.is_live()
         {
             self.outputs.push_back(Output::Gap(Gap::too_old(since, earliest)));
@@ -85,7 +86,7 @@ impl Replica {
 
         // Points that arrive without InfluxDB must not wait for it for long.
         let gives_up = after_first_write(MAX_WAIT);
-        let Some(writers_back) = self.writers_back else { return gives_up };
+        let Some(writers_back) = self.frontier.writers_back() else { return gives_up };
 
         let ready = if self.compiled.reads_results {
             // The task that writes those results may wait for the writers, and then catches up.
@@ -98,7 +99,6 @@ impl Replica {
         let ready = ready.min(after_first_write(MAX_WAIT_FOR_WRITERS));
 
         // The first poll comes before the read, so that no point is stored between the two.
-        let awaits_poll = self.polls.is_some_and(|polls| polls.until.is_none());
-        if awaits_poll { ready.max(gives_up) } else { ready }
+        if self.frontier.awaits_first_poll() { ready.max(gives_up) } else { ready }
     }
 }

@@ -11,16 +11,9 @@ use model::{Point, Time};
 
 use super::{Output, Phase, Replica, Stop};
 use crate::contact::Stall;
+use crate::frontier::{Advance, Timer, Wait};
 use crate::timing::{COMPARE_INTERVAL, GRACE, MAX_WAIT};
-use crate::write_log::PollProgress;
 use crate::{Gap, Instant};
-
-/// The next timer of a task, by the wall clock and by the monotonic one.
-#[derive(Clone, Copy)]
-pub(super) struct Timer {
-    pub(super) due: Time,
-    pub(super) at: Instant,
-}
 
 impl Replica {
     /// Handles the oldest response, timeout or points, but at most `limit` points. Returns false if
@@ -29,7 +22,7 @@ impl Replica {
         if self.is_catching_up() {
             return self.catch_up(now, limit, world);
         }
-        if self.may_run_until > Instant::START {
+        if self.frontier.has_passed(Instant::START) {
             self.advance_clock(now);
         }
         let has_stepped = self.handle_next_input(now, limit, world);
@@ -70,31 +63,28 @@ impl Replica {
         }
 
         self.skip_overflow(now);
-        let timer =
-            self.next_timer(now).filter(|timer| self.inbox.is_empty() || self.is_trusted(*timer));
-        let inputs = self.inbox.first_time().into_iter().chain(timer.map(|timer| timer.at));
-        let polled_until = self.polls.map(PollProgress::clock_limit);
-        let next = inputs.chain(polled_until).fold(self.may_run_until, Instant::min);
-
         // Polled points move the clock themselves, each to its own time.
-        let stands_at_poll = self.polls.is_some() && next <= self.clock.into();
-        if stands_at_poll || self.inbox.first_polled().is_some() {
+        if self.inbox.first_polled().is_some() {
             return;
         }
 
-        // Nobody knows when the writes of this stall came, so it must not count as silence. The
-        // clock waits at its start until the task may run past its end.
-        if let Some(stall) = self.unwitnessed_stall.take_if(|stall| stall.times.start < next) {
-            self.move_clock(stall.times.start, now);
-            if stall.times.end < self.may_run_until {
-                self.skip_stall(&stall, now);
-            } else {
-                self.may_run_until = stall.times.start;
+        // A write shows that there was no gap, or ends one. Either way, it doesn't wait for a probe.
+        let is_in_the_way = |timer: &Timer| {
+            self.inbox.is_empty() || !self.frontier.may_be_in_gap(*timer, &self.state.task)
+        };
+        let timer = self.next_timer(now).filter(is_in_the_way);
+        let inputs = self.inbox.first_time().into_iter().chain(timer.map(|timer| timer.at));
+        match self.frontier.advance(self.clock.into(), inputs.min().unwrap_or(Instant::NEVER)) {
+            Advance::Stay => {}
+            Advance::To(time) => self.move_clock(time, now),
+            Advance::ToStall { start, skipped } => {
+                self.move_clock(start, now);
+                if let Some(stall) = skipped {
+                    self.skip_stall(&stall, now);
+                }
+                self.advance_clock(now);
             }
-            self.advance_clock(now);
-            return;
         }
-        self.move_clock(next, now);
     }
 
     /// The clock never goes back, and never passes `now`.
@@ -153,7 +143,7 @@ impl Replica {
     }
 
     fn answer(&mut self, world: &dyn World) -> bool {
-        let next = self.answers.pop_front_if(|(at, ..)| *at < self.may_run_until);
+        let next = self.answers.pop_front_if(|(at, ..)| self.frontier.has_passed(*at));
         let Some((_, token, answer)) = next else { return false };
         self.state.task.handle_answer(self.clock.wall, token, answer, world);
         true
@@ -172,32 +162,21 @@ impl Replica {
     fn is_next(&self, timer: Timer) -> bool {
         !self.inbox.has_begun()
             && self.inbox.first_polled().is_none()
-            && !self.awaits_poll(timer)
-            && timer.at < self.may_run_until
             && self.inbox.first_time().is_none_or(|time| timer.at <= time)
-    }
-
-    /// False if InfluxDB must first confirm that it has no writes from before the timer.
-    fn is_trusted(&self, Timer { due, at }: Timer) -> bool {
-        at <= self.trust.deadman
-            || (at <= self.trust.timers && !self.state.task.suspects_silence(due))
     }
 
     fn time_out(&mut self, now: Now, world: &dyn World) -> bool {
         let is_due = |timer: &Timer| timer.due <= now.wall && self.is_next(*timer);
         let Some(timer) = self.next_timer(now).filter(is_due) else { return false };
-
-        // The silence before this timer may be a gap. The timer waits for a write or a probe, which
-        // is requested only once.
-        if !self.is_trusted(timer) {
-            if self.probe_requested != self.trust.deadman {
-                self.probe_requested = self.trust.deadman;
+        let wait = self.frontier.wait_of(timer, &self.state.task);
+        match wait {
+            None => self.fire_timer(timer.due, now, world),
+            Some(Wait::Probe) if self.frontier.request_probe() => {
                 self.outputs.push_back(Output::Probe);
             }
-            return false;
+            Some(_) => {}
         }
-        self.fire_timer(timer.due, now, world);
-        true
+        wait.is_none()
     }
 
     pub(super) fn fire_timer(&mut self, due: Time, now: Now, world: &dyn World) {
@@ -216,16 +195,18 @@ impl Replica {
     pub(super) fn next_timeout(&self, now: Now) -> Option<Instant> {
         let again = || Instant::from(now).next_multiple(COMPARE_INTERVAL);
         let timer = self.next_timer(now).map(|timer| {
-            let waits = timer.due <= now.wall && !(self.is_next(timer) && self.is_trusted(timer));
+            let waits = timer.due <= now.wall
+                && (!self.is_next(timer)
+                    || self.frontier.wait_of(timer, &self.state.task).is_some());
             if waits { again() } else { timer.at }
         });
-        let is_waiting = self.may_run_until <= now.into() || self.push_awaits_poll(now);
+        let is_waiting = !self.frontier.has_passed(now.into()) || self.push_awaits_poll(now);
         timer.into_iter().chain(is_waiting.then(again)).min()
     }
 
     fn take_points(&mut self, now: Now, limit: usize, world: &dyn World) -> bool {
         let is_restarting = matches!(self.phase, Phase::Stopping(Stop::Restart));
-        let may_run = self.inbox.first_time().is_some_and(|time| time < self.may_run_until);
+        let may_run = self.inbox.first_time().is_some_and(|time| self.frontier.has_passed(time));
         let Some(write) = self.inbox.first() else { return false };
         // A task that restarts leaves its points for the next start.
         if !may_run || limit == 0 || is_restarting {
@@ -256,7 +237,7 @@ impl Replica {
 
         // Polls and reads from InfluxDB overlap with live writes, so the task has to track which
         // points it has had.
-        let is_polled = self.polls.is_some();
+        let is_polled = self.frontier.is_polled();
         let may_be_read = is_polled || (self.compiled.catch_up.0 > 0 && write.is_shared());
         let done = if may_be_read {
             // A writer that sends copies may have newer points in its buffer, which only polls
