@@ -330,10 +330,14 @@ impl CatchUp {
             // The history ends at the last point that the nodes with state have had, so that all
             // nodes go on from the same point.
             let is_wanted = match &self.stage {
-                // A live point is left to the inbox, which gives it to all nodes. If no node has
-                // had a series, as in a new task, all its points belong to the history.
+                // A live point is left to the inbox, which gives it to all nodes, unless it's a
+                // retry that the task will skip. If no node has had a series, as in a new task, all
+                // its points belong to the history.
+                Stage::PastPoints { had, .. } if is_live => {
+                    had.lacks(series, point.time) == Some(false)
+                }
                 Stage::PastPoints { had, .. } => {
-                    !is_live && had.last(series).is_none_or(|last| point.time <= last)
+                    had.last(series).is_none_or(|last| point.time <= last)
                 }
                 // The read begins before the gap in order to find late points, so the task has had
                 // some of its points. A live point is kept, so that it comes in order with those

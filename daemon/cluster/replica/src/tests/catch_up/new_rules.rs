@@ -46,3 +46,29 @@ fn a_host_with_a_fast_clock_has_its_history() {
         }
     }
 }
+
+#[test]
+fn a_write_that_is_repeated_during_an_edit_stays_in_the_history() {
+    let rule = |period: u32| {
+        format!(
+            r#"|where(lambda: "host" == 'a')|window().period({period}s).every(10s).align().fillPeriod()
+               |count('v')|alert().crit(lambda: "count" < {period})"#
+        )
+    };
+    let mut lab = Lab::new(&rule(10));
+    lab.start(None);
+    lab.run_until(95);
+    let (old, _) = lab.replica.take().expect("it runs").into_parts();
+    lab.compiled = compiled(&rule(20), true);
+    let task = lab.compiled.start().expect("valid");
+    let state = State::inherit(task, &old.expect("it has a state"), lab.now().wall);
+    let task = lab.compiled.start().expect("valid");
+    let mut replica = Replica::running(lab.compiled.clone(), task, Some(state), lab.now());
+
+    let points = [lab.stored[lab.stored.len() - 3].clone()].into();
+    let write = lab.log.add(lab.now().into(), &dbrp(), lab.way, fingerprint(&dbrp(), 0, b"retry"));
+    replica.handle_points(Points { write, points, bytes: 0 });
+    lab.replica = Some(replica);
+    lab.sent.clear();
+    assert_eq!(lab.finish(), Vec::<String>::new());
+}
