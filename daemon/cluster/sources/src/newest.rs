@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use engine::{READ_OVERLAP, USUAL_AGE};
+use engine::{READ_OVERLAP, Source, USUAL_AGE};
 use model::line_protocol::Measurement;
 use model::{Dbrp, Duration, Str, Time};
 use rustc_hash::FxHashMap;
@@ -37,34 +37,26 @@ struct Newest {
     ahead: BTreeSet<Time>,
     /// False if only probes and polls have found its points.
     has_come: bool,
-    /// Set if the newest point was late when it came.
-    late: Option<LateRun>,
-}
-
-/// Consecutive writes that have each brought newer points, and only late ones.
-#[derive(Clone, Copy)]
-struct LateRun {
-    /// When the first and the last of them came.
-    first: Time,
-    last: Time,
-    /// The age of the newest point at `last`.
-    age: Duration,
+    /// The consecutive writes that have each brought newer points, and only late ones.
+    late: Option<Source>,
 }
 
 impl Newest {
     /// Notes the newest time in a write. Call it before [`Newest::advance`].
     fn note_age(&mut self, time: Option<Time>, now: Time) {
         let Some(time) = time.filter(|time| Some(*time) > self.time) else { return };
-        let age = now.since(time);
-        let first = self.late.map_or(now, |late| late.first);
-        self.late = (age > USUAL_AGE).then_some(LateRun { first, last: now, age });
+        if now.since(time) > USUAL_AGE {
+            self.late.get_or_insert_with(|| Source::new(time, now)).add(time, now, USUAL_AGE);
+        } else {
+            self.late = None;
+        }
     }
 
     /// The age of the newest point, if the measurement lags. One that has stopped does not.
     fn lag(&self, now: Time) -> Option<Duration> {
-        let LateRun { first, last, age } = self.late?;
-        let has_stopped = now > last.plus(age).plus(READ_OVERLAP);
-        let lags = last.since(first) >= MIN_LATE_RUN && !has_stopped;
+        let late = self.late?;
+        let has_stopped = now > late.arrived().minus(late.offset()).plus(READ_OVERLAP);
+        let lags = late.has_lasted(MIN_LATE_RUN) && !has_stopped;
         if lags { self.time.map(|time| now.since(time)) } else { None }
     }
 

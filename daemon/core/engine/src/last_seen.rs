@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::snapshot::codec::{codec, plain_codec};
 use crate::task::MAX_AHEAD;
-use crate::{ClockStep, RecentTimes};
+use crate::{ClockStep, RecentTimes, Source};
 
 /// How late a point may reach InfluxDB and still be found there.
 pub const READ_OVERLAP: Duration = Duration::from_secs(300);
@@ -34,7 +34,7 @@ const IN_TRANSIT: Duration = Duration::from_secs(60);
 pub const USUAL_AGE: Duration = Duration::from_secs(30);
 
 /// A skew is steady once all new points of its series have had one for this long.
-const STEADY: Duration = Duration::from_secs(40);
+pub(crate) const STEADY: Duration = Duration::from_secs(40);
 
 /// The memory of a series, with the spare room of its tables.
 const SERIES_BYTES: usize = 80;
@@ -75,8 +75,9 @@ pub struct Seen {
     /// The size of `times` after old series were last dropped.
     pub(crate) kept: usize,
     pub(crate) read: Option<Box<ReadPoints>>,
-    /// The series whose last point arrived before its time, or long after it.
-    pub(crate) skews: FxHashMap<SeriesKey, Skew>,
+    /// The series whose last point arrived before its time, or long after it, since the first such
+    /// point.
+    pub(crate) skews: FxHashMap<SeriesKey, Source>,
     /// Memory is short, so new series are not recorded.
     pub(crate) is_full: bool,
 }
@@ -84,18 +85,6 @@ pub struct Seen {
 codec!(#[versioned] Seen {
     is_fed_directly, needs_polling, times, ahead, exact_since, kept, read, skews; ..Self::default()
 });
-
-#[derive(Clone, Copy)]
-pub(crate) struct Skew {
-    /// The time of the last point minus that of its arrival.
-    by: Duration,
-    /// When the first of the skewed points arrived.
-    since: Time,
-    /// The skew has lasted for [`STEADY`], which that of a backlog does not.
-    is_steady: bool,
-}
-
-codec!(Skew { by, since, is_steady });
 
 /// The points that were read from InfluxDB, and may still arrive live.
 #[derive(Clone, Default)]
@@ -147,13 +136,13 @@ impl Seen {
 
     /// How far the times of a series are ahead of their arrival. Zero for an ordinary series.
     pub fn skew(&self, series: SeriesKey) -> Duration {
-        let skew = self.skews.get(&series).filter(|skew| skew.by.0 > 0 || skew.is_steady);
-        skew.map_or(Duration(0), |skew| skew.by)
+        let counts = |source: &&Source| source.offset().0 > 0 || source.has_lasted(STEADY);
+        self.skews.get(&series).filter(counts).map_or(Duration(0), Source::offset)
     }
 
     /// The skew of the series that is furthest ahead, or zero.
     pub fn max_skew(&self) -> Duration {
-        self.skews.values().map(|skew| skew.by).fold(Duration(0), Duration::max)
+        self.skews.values().map(Source::offset).fold(Duration(0), Duration::max)
     }
 
     /// The time from which to read the points that InfluxDB has got since `since`. See also
@@ -166,9 +155,12 @@ impl Seen {
 
     /// The same for the series whose points keep arriving late, if any had not stopped by `since`.
     pub fn lagging_from(&self, since: Time) -> Option<Time> {
-        let lagging = self.skews.iter().filter(|(_, skew)| skew.is_steady && skew.by.0 < 0);
-        let last_if_recent = |(series, skew): (&SeriesKey, &Skew)| {
-            self.last(*series).filter(|last| since.since(last.minus(skew.by)) <= self.remembered())
+        let is_lagging = |source: &Source| source.has_lasted(STEADY) && source.offset().0 < 0;
+        let lagging = self.skews.iter().filter(|(_, source)| is_lagging(source));
+        let last_if_recent = |(series, source): (&SeriesKey, &Source)| {
+            let is_recent =
+                |last: &Time| since.since(last.minus(source.offset())) <= self.remembered();
+            self.last(*series).filter(is_recent)
         };
         lagging.filter_map(last_if_recent).min()
     }
@@ -219,9 +211,8 @@ impl Seen {
             self.skews.remove(&series);
             return;
         }
-        let since = self.skews.get(&series).map_or(now, |skew| skew.since);
-        let is_steady = now.since(since) >= STEADY;
-        self.skews.insert(series, Skew { by: time.since(now), since, is_steady });
+        let source = self.skews.entry(series).or_insert_with(|| Source::new(time, now));
+        source.add(time, now, self.lateness);
     }
 
     /// Records the time of a point. Returns true if it is the newest one of its series.
@@ -255,14 +246,14 @@ impl Seen {
     }
 
     pub(crate) fn rough_bytes(&self) -> usize {
-        (self.times.len() + self.ahead.len() + self.skews.len()) * SERIES_BYTES
+        (self.times.len() + self.ahead.len() + 2 * self.skews.len()) * SERIES_BYTES
     }
 
     /// Forgets the series whose last point no read can return any more.
     pub(crate) fn forget_old(&mut self, now: Time) {
         let remembered = self.remembered();
         self.times.retain(|series, times| {
-            let skew = self.skews.get(series).map_or(Duration(0), |skew| skew.by);
+            let skew = self.skews.get(series).map_or(Duration(0), Source::offset);
             let lag = Duration(-skew.0).clamp(Duration(0), MAX_LAG);
             now.since(times.newest().plus(lag)) <= remembered
         });

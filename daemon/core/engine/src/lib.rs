@@ -71,6 +71,7 @@ pub use query_result::{Series, SeriesList};
 pub use recent_times::RecentTimes;
 pub use size::Measurement;
 pub use snapshot::{Snapshot, SnapshotError, SnapshotOrigin, SnapshotTimes};
+pub use source::Source;
 pub use tag_filter::TagFilter;
 pub use task::{
     ActiveAlert, Agreement, ClockStep, DropReason, Dropped, DroppedSeries, EdgeStats, Failure,

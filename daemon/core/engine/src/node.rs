@@ -46,7 +46,7 @@ pub(crate) mod stream;
 mod transform;
 mod trickle;
 pub(crate) mod udf;
-mod union;
+pub(crate) mod union;
 mod unsupported;
 pub(crate) mod where_;
 pub(crate) mod window;

@@ -4,7 +4,6 @@
 //! *holds* a point for as long as older ones may be under way, and then *admits* it, unless it is a
 //! repeat or stale. [`timeline`] makes both decisions. `docs/time.md` describes the rules.
 
-mod cadence;
 mod fingerprints;
 mod holding;
 mod laggards;
@@ -19,7 +18,6 @@ use std::collections::VecDeque;
 use model::{Duration, Group, Time};
 use serde::{Deserialize, Serialize};
 
-use self::cadence::NEVER;
 pub(crate) use self::holding::Held;
 use self::holding::{Holding, Lane};
 pub(crate) use self::laggards::Laggards;
@@ -32,6 +30,7 @@ use crate::graph::Marks;
 use crate::group::Groups;
 use crate::message::{Message, MessageRef};
 use crate::snapshot::codec::{Codec as _, codec};
+use crate::source::NEVER;
 use crate::task::DropReason;
 
 /// The default of `[task] lateness`.

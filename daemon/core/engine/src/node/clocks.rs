@@ -10,20 +10,19 @@ use crate::graph::{Filling, Out};
 use crate::group::Groups;
 use crate::order::Timing;
 use crate::snapshot::codec::codec;
+use crate::source::Source;
 use crate::task::MAX_AHEAD;
 
-/// It takes this many different times to show a clock.
-const STEADY_POINTS: u8 = 3;
-
-/// Those times must span at least this long.
+/// It takes three different times to show a clock, and they must span at least this long.
 const STEADY_SPAN: Duration = Duration::from_secs(60);
 
-/// The groups that have had points from the far future.
+/// The groups that have had points from the far future. The origin of each clock is the time from
+/// which the group has all its points.
 #[derive(Clone, Default)]
 pub(crate) struct Clocks {
-    followed: Groups<Clock>,
+    followed: Groups<Source>,
     /// The points that each group has dropped since it last emitted any.
-    candidates: Groups<Clock>,
+    candidates: Groups<Source>,
 }
 
 codec!(
@@ -31,49 +30,33 @@ codec!(
     Clocks { followed, candidates }
 );
 
-#[derive(Clone, Copy)]
-struct Clock {
-    /// How far it is ahead of the member's clock. Zero once it has been corrected.
-    offset: Duration,
-    /// The time from which it has all points.
-    origin: Time,
-    newest: Time,
-    /// The number of different times. It saturates.
-    points: u8,
+/// Adds the time of a point. Returns false if it is from another clock.
+fn add(clock: &mut Source, time: Time, now: Time) -> bool {
+    let is_plausible =
+        clock.newest().minus(MAX_AHEAD) <= time && clock.drift(time, now) <= MAX_AHEAD;
+    if is_plausible {
+        clock.add(time, now, MAX_AHEAD);
+    }
+    is_plausible
 }
 
-codec!(Clock { offset, origin, newest, points });
+/// The times of the points decide, so that all members agree. The member's clock only rules out
+/// points that were written at once, such as a forecast.
+fn has_run_for(clock: &Source, span: Duration) -> bool {
+    clock.cadence.has_two_steps()
+        && clock.newest().since(clock.origin) >= span
+        && clock.has_lasted(Duration(span.0 / 2))
+}
 
-impl Clock {
-    fn new(time: Time, now: Time) -> Self {
-        Self { offset: time.since(now), origin: time, newest: time, points: 1 }
-    }
-
-    /// Adds the time of a point. Returns false if it is from another clock.
-    fn add(&mut self, time: Time, now: Time) -> bool {
-        let plausible = self.newest.minus(MAX_AHEAD)..=now.plus(self.offset).plus(MAX_AHEAD);
-        let is_plausible = plausible.contains(&time);
-        if is_plausible && time > self.newest {
-            self.newest = time;
-            self.points = self.points.saturating_add(1);
-        }
-        is_plausible
-    }
-
-    /// The times of the points decide, so that all members agree. The member's clock only rules out
-    /// points that were written at once, such as a forecast.
-    fn has_run_for(&self, span: Duration, now: Time) -> bool {
-        let elapsed = now.plus(self.offset).since(self.origin);
-        self.points >= STEADY_POINTS
-            && self.newest.since(self.origin) >= span
-            && elapsed.0 >= span.0 / 2
-    }
+/// How far a clock was ahead of the member's at its origin. Zero once it has been corrected.
+fn lead(clock: &Source) -> Duration {
+    clock.origin.since(clock.since)
 }
 
 impl Clocks {
     /// Takes the time of a point from the far future. Returns true if its group follows that clock.
     pub(super) fn follows(&mut self, group: &Group, time: Time, out: &Out<'_>) -> bool {
-        self.followed.get_mut(group).is_some_and(|clock| clock.add(time, out.now()))
+        self.followed.get_mut(group).is_some_and(|clock| add(clock, time, out.now()))
     }
 
     /// Takes the time of another such point. Returns true if the group follows its clock from now on.
@@ -88,17 +71,17 @@ impl Clocks {
         // No stage waits for points from the future, so hosts that overtake each other would leave
         // every result incomplete. That happens if it is the member's clock that is wrong.
         let now = out.now();
-        let candidate = self.candidates.entry(group, || Clock::new(time, now));
-        let is_overtaken = time < candidate.newest && out.timing() != Timing::LateInSeries;
-        if is_overtaken || !candidate.add(time, now) {
-            *candidate = Clock::new(time, now);
+        let candidate = self.candidates.entry(group, || Source::new(time, now));
+        let is_overtaken = time < candidate.newest() && out.timing() != Timing::LateInSeries;
+        if is_overtaken || !add(candidate, time, now) {
+            *candidate = Source::new(time, now);
         }
-        if !candidate.has_run_for(other_span.map_or(STEADY_SPAN, |span| span.max(MAX_AHEAD)), now) {
+        if !has_run_for(candidate, other_span.map_or(STEADY_SPAN, |span| span.max(MAX_AHEAD))) {
             return false;
         }
 
         self.remove(group);
-        self.followed.entry(group, || Clock::new(time, now));
+        self.followed.entry(group, || Source::new(time, now));
         out.withdraw_ahead(group);
         true
     }
@@ -116,7 +99,7 @@ impl Clocks {
         }
         let clock = self.followed.get(group)?;
         let is_partial = start < clock.origin;
-        if !is_partial && clock.offset.0 == 0 {
+        if !is_partial && lead(clock).0 == 0 {
             // The group is like any other again.
             self.followed.remove(group);
         }
@@ -138,14 +121,14 @@ impl Clocks {
         if out.sending().is_gap() {
             return false;
         }
-        *clock = Clock::new(time, time);
+        *clock = Source::new(time, time);
         true
     }
 
     /// The task has missed the points until `now`. It can't read those that are in the future.
     pub(super) fn miss_points_until(&mut self, now: Time) {
-        for (_, clock) in self.followed.iter_mut().filter(|(_, clock)| clock.offset.0 > 0) {
-            clock.origin = now.plus(clock.offset);
+        for (_, clock) in self.followed.iter_mut().filter(|(_, clock)| lead(clock).0 > 0) {
+            clock.resume(now.plus(lead(clock)), now);
         }
     }
 

@@ -9,7 +9,7 @@ use crate::timers::{Basis, Timer};
 
 /// True if the other series of the group also show that the host of this one is alive.
 pub(super) fn trusts_group(silence: WindowSilence, source: Description<'_>) -> bool {
-    silence.trusts_group || !source.own.is_regular()
+    silence.trusts_group || !source.own.cadence().is_sampled()
 }
 
 /// The timer for the result of this time. `None` if the group waits for a point.
@@ -28,7 +28,8 @@ pub(super) fn timer(
     let basis = Basis::OtherPoints;
     if !silence.counts_matches {
         // The first lines of a log can be even by chance.
-        return (!source.whole.is_established() && out.now() < due).then_some(Timer { due, basis });
+        return (!source.whole.cadence().is_established() && out.now() < due)
+            .then_some(Timer { due, basis });
     }
     let is_newer = trusts_group(silence, source) && source.whole.reported > source.own.reported;
     let latest = if is_newer { source.whole } else { source.own };
@@ -36,6 +37,6 @@ pub(super) fn timer(
         return Some(Timer { due, basis });
     }
     // The host may come back, but the longer it is away, the less often the node looks.
-    let again = out.frontier_at(out.now()).max(out.now().plus(out.now().since(latest.arrived)));
+    let again = out.frontier_at(out.now()).max(out.now().plus(out.now().since(latest.arrived())));
     Some(Timer { due: due.max(again), basis })
 }

@@ -15,7 +15,7 @@ use std::collections::VecDeque;
 use model::{Batch, Duration, Group, Point, Str, Time};
 use tick::{ArgType, Signature};
 
-use self::pace::Pace;
+pub(crate) use self::pace::Pace;
 use super::{NodeDefinition, NodeKind, Property, RunningNode, StartContext};
 use crate::ClockStep;
 use crate::graph::{Doubt, Out};
@@ -120,7 +120,7 @@ impl UnionNode {
         for (index, input) in self.inputs.iter_mut().enumerate() {
             let pace = input.pace.get_or_insert_with(|| Pace::new(now));
             if index == sender {
-                pace.note_message(now, self.lateness);
+                pace.note_message(now);
                 input.is_silent = false;
             }
         }

@@ -8,18 +8,13 @@ use model::{Duration, Time};
 use super::Stamp;
 use crate::last_seen::SeriesKey;
 use crate::snapshot::codec::codec;
+use crate::source::{MISSED_REPORTS, Source};
 
 /// No group waits for a series whose points are older than this when they arrive.
 const MAX_AGE: Duration = Duration::from_secs(300);
 
 /// A group follows only this many series. The slowest one decides its wait.
 const MAX_SERIES: usize = 16;
-
-/// A series is forgotten once it has missed this many points.
-const MISSED_POINTS: i64 = 3;
-
-/// This many points in a row make a lag steady, if they also span the lateness.
-const STEADY_POINTS: u8 = 3;
 
 #[derive(Clone, Default)]
 pub(crate) struct Laggards {
@@ -31,21 +26,14 @@ codec!(
     Laggards { series }
 );
 
-/// The latest points of a series that have had about the same age on arrival.
 #[derive(Clone)]
 struct Laggard {
     key: SeriesKey,
-    age: Duration,
-    points: u8,
-    /// The wall-clock times at which the first and the last of these points arrived.
-    first: Time,
-    last: Time,
-    /// The time of the series' newest point of any age, and its distance from the one before.
-    newest: Time,
-    step: Duration,
+    /// Its delay is that of the latest points that have had about the same age on arrival.
+    source: Source,
 }
 
-codec!(Laggard { key, age, points, first, last, newest, step });
+codec!(Laggard { key, source });
 
 impl Laggards {
     /// Notes a point on its arrival, which is `None` if it isn't live. The group's points up to
@@ -58,42 +46,30 @@ impl Laggards {
         lateness: Duration,
     ) {
         let Stamp { series: key, time, .. } = stamp;
-        // Flushes and polls make the age vary.
-        let tolerance = lateness.0 / 2;
         let mut is_known = false;
         self.series.retain_mut(|laggard| {
-            if laggard.key != key || time <= laggard.newest {
-                is_known |= laggard.key == key;
-                return !laggard.has_stopped(present, lateness);
-            }
-            laggard.step = time.since(laggard.newest);
-            laggard.newest = time;
-            let Some(now) = arrival else { return true };
-
-            let age = now.since(time);
-            let change = age.0.saturating_sub(laggard.age.0);
-            if change.saturating_abs() > tolerance || age > MAX_AGE {
-                // The series still lags after the backlog of an outage.
-                return change > 0 && laggard.is_steady(lateness);
-            }
-            laggard.age = age;
-            laggard.points = laggard.points.saturating_add(1);
-            laggard.last = now;
-            is_known = true;
-            true
+            let is_newer = laggard.key == key && time > laggard.source.newest();
+            let stays = if is_newer {
+                laggard.advance(time, arrival, lateness)
+            } else {
+                !laggard.has_stopped(present, lateness)
+            };
+            // A series that is later than usual gets a second entry, in case it stays that late.
+            let is_later = is_newer && arrival.is_some_and(|now| laggard.source.begins_upload(now));
+            is_known |= stays && laggard.key == key && !is_later;
+            stays
         });
 
         let Some(now) = arrival.filter(|_| !is_known && time < present) else { return };
         let age = now.since(time);
-        let new =
-            Laggard { key, age, points: 1, first: now, last: now, newest: time, step: MAX_AGE };
         if age > MAX_AGE {
             return;
         }
+        let new = Laggard { key, source: Source::new(time, now) };
         if self.series.len() < MAX_SERIES {
             self.series.push(new);
-        } else if let Some(quickest) = self.series.iter_mut().min_by_key(|laggard| laggard.age)
-            && quickest.age.0.saturating_add(tolerance) < age.0
+        } else if let Some(quickest) = self.series.iter_mut().min_by_key(|one| one.source.delay)
+            && quickest.source.delay.0.saturating_add(tolerance(lateness)) < age.0
         {
             *quickest = new;
         }
@@ -102,18 +78,47 @@ impl Laggards {
     /// The age at which the points of the slowest steady series arrive, or zero.
     pub(super) fn wait(&self, lateness: Duration) -> Duration {
         let steady = self.series.iter().filter(|laggard| laggard.is_steady(lateness));
-        steady.map(|laggard| laggard.age).fold(Duration(0), Duration::max)
+        steady.map(|laggard| laggard.source.delay).fold(Duration(0), Duration::max)
     }
 }
 
+/// How much flushes and polls can make the age of a series' points vary, in nanoseconds.
+fn tolerance(lateness: Duration) -> i64 {
+    lateness.0 / 2
+}
+
 impl Laggard {
+    /// Records a newer point. Returns false if its age shows that the lag isn't steady.
+    fn advance(&mut self, time: Time, arrival: Option<Time>, lateness: Duration) -> bool {
+        let Some(now) = arrival else {
+            self.source.cadence.advance(time);
+            return true;
+        };
+        let age = now.since(time);
+        let change = age.0.saturating_sub(self.source.delay.0);
+        let is_as_late = change.saturating_abs() <= tolerance(lateness) && age <= MAX_AGE;
+        // The later points of an upload are younger than its first.
+        if is_as_late || !self.source.begins_upload(now) {
+            self.source.add(time, now, lateness);
+            return true;
+        }
+        // The series still lags after the backlog of an outage.
+        self.source.cadence.advance(time);
+        change > 0 && self.is_steady(lateness)
+    }
+
     fn is_steady(&self, lateness: Duration) -> bool {
-        self.points >= STEADY_POINTS && self.last.since(self.first) >= lateness
+        self.source.cadence.has_two_steps() && self.source.has_lasted(lateness)
     }
 
     /// Goes by the time of the group, which stands still during an outage.
     fn has_stopped(&self, present: Time, lateness: Duration) -> bool {
-        let missed = Duration(self.step.0.saturating_mul(MISSED_POINTS));
-        present > self.newest.plus(self.age).plus(missed).plus(lateness)
+        let Source { cadence, origin, delay, .. } = self.source;
+        let overdue = if cadence.newest == origin {
+            origin.plus(Duration(MISSED_REPORTS * MAX_AGE.0))
+        } else {
+            cadence.overdue_at()
+        };
+        present > overdue.plus(delay).plus(lateness)
     }
 }

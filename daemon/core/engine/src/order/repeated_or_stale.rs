@@ -8,12 +8,12 @@ use std::collections::VecDeque;
 
 use model::{Duration, Time};
 
-use super::cadence::{Cadence, NEVER};
 use super::fingerprints::{InOrder, MAX_POINTS, OutOfOrder, Times};
 use super::run::Run;
 use super::timeline::Verdict;
 use super::{DEFAULT_LATENESS, Held, MAX_LATENESS, Policy, Stamp, Timing};
 use crate::snapshot::codec::codec;
+use crate::source::{Cadence, NEVER, Source};
 
 /// How far back a series remembers its points.
 const MEMORY: Duration = MAX_LATENESS;
@@ -62,19 +62,15 @@ codec!(Disorder { out_of_order, runs, horizon, lag });
 /// without any other point in between.
 #[derive(Clone)]
 pub(crate) struct Lag {
-    /// The wall-clock time and the event time of its first point.
-    pub(crate) arrived: Time,
-    pub(crate) time: Time,
-    /// The newest event time of its points.
-    pub(crate) newest: Time,
-    /// The sum of the steps by which `newest` has advanced, not counting holes.
+    pub(crate) source: Source,
+    /// The sum of the steps by which its newest time has advanced, not counting holes.
     pub(crate) covered: Duration,
     pub(crate) kept: Vec<Held>,
 }
 
 codec!(
     #[versioned]
-    Lag { arrived, time, newest, covered, kept }
+    Lag { source, covered, kept }
 );
 
 impl Lag {
@@ -90,22 +86,16 @@ impl Lag {
     ) -> Option<Self> {
         let lateness = lateness.max(DEFAULT_LATENESS);
         let lasting = Duration(2 * lateness.0).max(step.min(MAX_STEP));
-        lag.take_if(|lag| {
-            let expected = lag.time.plus(now.since(lag.arrived));
-            time.since(expected).0.saturating_abs() >= lateness.0
-        });
+        lag.take_if(|lag| lag.source.drift(time, now).0.saturating_abs() >= lateness.0);
 
-        let first =
-            Self { arrived: now, time, newest: time, covered: Duration(0), kept: Vec::new() };
+        let first = Self { source: Source::new(time, now), covered: Duration(0), kept: Vec::new() };
         let current = lag.get_or_insert(first);
-        let advance = time.since(current.newest);
-        if advance.0 > 0 {
-            current.newest = time;
-            if advance.0 < step.0.saturating_mul(2) {
-                current.covered = Duration(current.covered.0.saturating_add(advance.0));
-            }
+        let advance = time.since(current.source.newest());
+        if (1..step.0.saturating_mul(2)).contains(&advance.0) {
+            current.covered = Duration(current.covered.0.saturating_add(advance.0));
         }
-        lag.take_if(|lag| now.since(lag.arrived) >= lasting)
+        current.source.add(time, now, lateness);
+        lag.take_if(|lag| now.since(lag.source.since) >= lasting)
     }
 
     /// Like [`Lag::extend`], but returns the lag only if the writer's clock was set back.
@@ -120,13 +110,14 @@ impl Lag {
         before: &Cadence,
     ) -> Option<Self> {
         let lag = Self::extend(lag, now, time, lateness, before.usual_step())?;
-        let keeps_steps = !before.is_erratic() && lag.covered.0 >= now.since(lag.arrived).0 / 2;
-        (keeps_steps || before.newest.since(lag.time) > SHORT_MEMORY).then_some(lag)
+        let Source { origin, since, .. } = lag.source;
+        let keeps_steps = !before.is_erratic() && lag.covered.0 >= now.since(since).0 / 2;
+        (keeps_steps || before.newest.since(origin) > SHORT_MEMORY).then_some(lag)
     }
 
     /// How far the writer's clock was set back, given the cadence of its points `before` the lag.
     pub(super) fn step_back(&self, before: &Cadence) -> Duration {
-        before.newest.plus(before.usual_step()).since(self.time)
+        before.newest.plus(before.usual_step()).since(self.source.origin)
     }
 }
 

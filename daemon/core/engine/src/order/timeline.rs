@@ -6,13 +6,13 @@
 use model::{Duration, Time};
 use rustc_hash::FxHashMap;
 
-use super::cadence::{Cadence, NEVER};
 use super::holding::{Lane, Last};
 use super::repeated_or_stale::{Lag, Series};
 use super::{Arrival, Held, Laggards, Policy, Stamp, Timing};
 use crate::last_seen::SeriesKey;
 use crate::message::MessageRef;
 use crate::snapshot::codec::{Codec, Decoded, Decoder, Encoder, codec};
+use crate::source::{Cadence, NEVER};
 
 /// A point waits for the hole before it to be filled for so many times the length of the hole.
 const HOLE_WAIT_FACTOR: i64 = 5;

@@ -17,9 +17,10 @@ use crate::node::alert::{Repeats, SharedRepeats, WatchedGroups};
 use crate::node::clocks::Clocks;
 use crate::node::join::ShortSets;
 use crate::node::query::{CountedGroups, NextQuery};
+use crate::node::union::Pace;
 use crate::node::window::{FirstPeriod, Watches};
 use crate::order::{Lag, Laggards};
-use crate::source::KnownSources;
+use crate::source::{Cadence, KnownSources};
 
 /// Implements [`Versioned`] for each type, and lists their versions in `CURRENT`.
 macro_rules! versioned {
@@ -37,8 +38,8 @@ macro_rules! versioned {
 versioned! {
     SnapshotTimes: "times", [format_16::read_times];
     InputState: "input", [format_16::read_input];
-    Seen: "seen", [format_16::read_seen];
-    Lag: "lag", [format_16::read_lag];
+    Seen: "seen", [format_16::read_seen, format_20::read_seen];
+    Lag: "lag", [format_16::read_lag, format_20::read_lag];
     NextQuery: "next-query", [format_16::read_next_query];
     KnownSources: "sources", [format_20::read_absent];
     Watches: "window-watches", [format_20::read_absent];
@@ -50,6 +51,8 @@ versioned! {
     CountedGroups: "counted-groups", [format_20::read_absent];
     Laggards: "laggards", [format_20::read_absent];
     ShortSets: "short-sets", [format_20::read_absent];
+    Cadence: "cadence", [format_20::read_cadence];
+    Pace: "pace", [format_20::read_pace];
     Cells: "cells", [format_20::read_cells];
 }
 

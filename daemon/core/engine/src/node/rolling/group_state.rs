@@ -7,10 +7,7 @@ use super::tracker::{Formula, Sample, Tracker};
 use crate::graph::Out;
 use crate::message::PointView;
 use crate::snapshot::codec::codec;
-use crate::source::{Description, MISSED_REPORTS};
-
-/// The most even steps that [`GroupState::evenness`] remembers, and the most uneven ones.
-const MAX_EVENNESS: i64 = 4;
+use crate::source::{Cadence, Description, NEVER};
 
 /// How the points of a group come.
 #[derive(Clone, Copy)]
@@ -40,14 +37,13 @@ pub(super) struct GroupState {
     pub(super) set: usize,
     /// One for each of those formulas.
     pub(super) trackers: Vec<Tracker>,
-    pub(super) newest: Time,
+    /// It also stands in for the description of the source, which only the input of a stream task
+    /// with a lateness has.
+    cadence: Cadence,
     /// The time of the last result without a point.
     pub(super) run_down_to: Time,
-    /// The time between `newest` and the time before.
+    /// The time between the newest point and the one before.
     pub(super) step: Duration,
-    /// Even steps less uneven ones. It stands in for the description of the source, which only the
-    /// input of a stream task with a lateness has.
-    evenness: i64,
     /// See [`Reporting::silent_since`], as of the newest point.
     silent_since: Option<Time>,
     /// The tags that all points have had in common.
@@ -55,30 +51,16 @@ pub(super) struct GroupState {
     pub(super) watch: Option<Box<Watch>>,
 }
 
-codec!(GroupState {
-    set,
-    trackers,
-    newest,
-    run_down_to,
-    step,
-    evenness,
-    silent_since,
-    shared_tags,
-    watch
-});
-
-/// The `newest` of a group that has had no point.
-const NEVER: Time = Time(i64::MIN);
+codec!(GroupState { set, trackers, cadence, run_down_to, step, silent_since, shared_tags, watch });
 
 impl GroupState {
     pub(super) fn new(set: usize, trackers: Vec<Tracker>, tags: &Tags) -> Self {
         Self {
             set,
             trackers,
-            newest: NEVER,
+            cadence: Cadence::default(),
             run_down_to: NEVER,
             step: Duration(0),
-            evenness: 0,
             silent_since: None,
             shared_tags: tags.clone(),
             watch: None,
@@ -93,40 +75,38 @@ impl GroupState {
         time: Time,
         source: Option<Description<'_>>,
     ) {
-        let step = if self.newest == NEVER { Duration(0) } else { time.since(self.newest) };
+        let before = self.cadence;
+        let step = if before.newest == NEVER { Duration(0) } else { time.since(before.newest) };
+        self.cadence.advance(time);
         let reporting = match source {
             Some(Description { is_sampled: false, .. }) => Reporting::Events,
             Some(Description { own, whole, .. }) => {
-                Reporting::Sampled { resumed: own.resumed.min(whole.resumed).min(time) }
+                Reporting::Sampled { resumed: own.resumed().min(whole.resumed()).min(time) }
             }
-            None => self.guess_reporting(step, time),
+            None if before.comparisons > 1
+                && before.is_sampled()
+                && before.was_overdue_before(time) =>
+            {
+                Reporting::Sampled { resumed: time }
+            }
+            None if self.cadence.is_random() => Reporting::Events,
+            None => Reporting::Unknown,
         };
         if let Reporting::Sampled { resumed } = reporting
-            && resumed > self.newest
+            && resumed > before.newest
         {
             for (tracker, formula) in self.trackers.iter_mut().zip(formulas) {
                 tracker.note_outage(&formula.aggregate, step, resumed);
             }
         }
         self.silent_since = reporting.silent_since();
-        self.newest = time;
         self.step = step;
     }
 
-    fn guess_reporting(&mut self, step: Duration, time: Time) -> Reporting {
-        let was_regular = self.evenness > 1;
-        if self.step.0 > 0 {
-            let is_even = step.0.abs_diff(self.step.0) <= self.step.0.unsigned_abs() / 4;
-            let change = if is_even { 1 } else { -1 };
-            self.evenness = (self.evenness + change).clamp(-MAX_EVENNESS, MAX_EVENNESS);
-        }
-        if was_regular && step.0 / MISSED_REPORTS > self.step.0 {
-            Reporting::Sampled { resumed: time }
-        } else if self.evenness < -1 {
-            Reporting::Events
-        } else {
-            Reporting::Unknown
-        }
+    /// [`NEVER`] if the group has had no point.
+    #[inline]
+    pub(super) fn newest(&self) -> Time {
+        self.cadence.newest
     }
 
     /// Returns false if the point is too old for any aggregate.
@@ -140,7 +120,7 @@ impl GroupState {
     ) -> bool {
         let reading_age = match self.silent_since {
             Some(Time(i64::MIN)) => Duration(i64::MAX),
-            Some(resumed) if resumed == self.newest => Duration(0),
+            Some(resumed) if resumed == self.newest() => Duration(0),
             _ => self.step,
         };
         let mut sample = Sample { point, time, reading_age, series: None };
@@ -173,7 +153,7 @@ impl GroupState {
         formulas: &[Formula],
         time: Time,
     ) -> impl Iterator<Item = (Str, Value)> {
-        let end = time.max(self.newest);
+        let end = time.max(self.newest());
         let all = self.trackers.iter().zip(formulas).zip(self.known_from(formulas));
         all.filter_map(move |((tracker, Formula { aggregate, .. }), known_from)| {
             if end < known_from || end.since(time) > aggregate.period {
@@ -184,7 +164,7 @@ impl GroupState {
     }
 
     pub(super) fn rewind(&mut self, formulas: &[Formula], by: Duration) {
-        self.newest = self.newest.minus(by);
+        self.cadence.newest = self.cadence.newest.minus(by);
         self.silent_since = self.silent_since.map(|since| since.minus(by));
         self.run_down_to = NEVER;
         self.watch = None;

@@ -116,10 +116,11 @@ impl RollingNode {
                 continue;
             };
             let formulas = &self.calculator.sets[state.set];
+            let newest = state.newest();
             for ((own, other), formula) in
                 state.trackers.iter_mut().zip(known.trackers).zip(formulas)
             {
-                if other.knows_more(own, formula.aggregate.period, state.newest) {
+                if other.knows_more(own, formula.aggregate.period, newest) {
                     *own = other;
                 }
             }
@@ -142,8 +143,8 @@ impl RollingNode {
         };
         let state = groups.entry(point.group, create);
         // This member's clock was ahead, and has been set back.
-        if out.is_ahead(state.newest) {
-            state.rewind(&calculator.sets[state.set], state.newest.since(out.now()));
+        if out.is_ahead(state.newest()) {
+            state.rewind(&calculator.sets[state.set], state.newest().since(out.now()));
         }
         (state, calculator)
     }
@@ -153,7 +154,7 @@ impl RollingNode {
         let mut waiting = std::mem::take(&mut self.waiting).into_iter().peekable();
         while let Some(point) = waiting.next() {
             let Some(state) = self.groups.get(&point.group) else { continue };
-            let result = self.calculator.with_results(state, point.view(), state.newest);
+            let result = self.calculator.with_results(state, point.view(), state.newest());
             if self.calculator.definition.is_inner && (is_followed || waiting.peek().is_some()) {
                 out.announce_peer();
             }
@@ -179,7 +180,7 @@ impl RunningNode for RollingNode {
         let view = point.view();
         let time = out.plausible(view.time);
         let (state, calculator) = self.state_of(view, out);
-        if time > state.newest {
+        if time > state.newest() {
             calculator.run_down_before(state, time, out);
             state.advance(&calculator.sets[state.set], time, calculator.describe(point, out));
         }
@@ -196,7 +197,7 @@ impl RunningNode for RollingNode {
         }
 
         let result = calculator.with_results(state, view, time);
-        if time == state.newest {
+        if time == state.newest() {
             calculator.watch(state, point, out);
         }
         if !self.waiting.is_empty() {
@@ -210,14 +211,14 @@ impl RunningNode for RollingNode {
         self.begin(out.now());
         let Some(first) = views(batch).next() else { return out.batch(batch) };
         let (state, calculator) = self.state_of(first, out);
-        let previous = state.newest;
+        let previous = state.newest();
 
         let rows: Vec<_> = views(batch).collect();
         let mut results = Vec::with_capacity(rows.len());
         for peers in rows.chunk_by(|one, next| one.time == next.time) {
             let time = out.plausible(peers[0].time);
             let formulas = &calculator.sets[state.set];
-            if time > state.newest {
+            if time > state.newest() {
                 state.advance(formulas, time, None);
             }
             for row in peers.iter().filter(|_| time > previous) {
@@ -282,7 +283,7 @@ impl RunningNode for RollingNode {
     fn visit_states(&self, _: Time, visit: StateVisitor<'_>) {
         for (group, state) in self.groups.iter() {
             let formulas = &self.calculator.sets[state.set];
-            let time = state.newest.max(state.run_down_to);
+            let time = state.newest().max(state.run_down_to);
             let results: BTreeMap<_, _> = state.results(formulas, time).collect();
             let values = formulas.iter().zip(state.known_from(formulas)).map(|(formula, from)| {
                 let name = formula.aggregate.name.clone();

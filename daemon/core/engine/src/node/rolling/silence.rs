@@ -56,7 +56,7 @@ impl Calculator {
         };
         let previous = state.watch.as_ref().map(|watch| watch.next);
         let source = self.describe(point, out).filter(|source| {
-            !source.is_sampled || silence.counts_matches || !source.whole.is_established()
+            !source.is_sampled || silence.counts_matches || !source.whole.cadence().is_established()
         });
         let Some(source) = source else {
             if state.watch.take().is_some() {
@@ -68,7 +68,7 @@ impl Calculator {
         // Just before a sample is due, a total lacks it, but has already lost the oldest one.
         let periods = self.sets[state.set].iter().map(|formula| formula.aggregate.period.0 / 2);
         let margin = periods.fold(state.step.0.saturating_mul(2), i64::min);
-        let start = state.newest.plus(Duration(if source.is_sampled { margin } else { 0 }));
+        let start = state.newest().plus(Duration(if source.is_sampled { margin } else { 0 }));
         let watch =
             Watch { point: point.clone(), next: self.time_after(state, start), emptied: None };
         if previous != Some(watch.next) {
@@ -83,7 +83,7 @@ impl Calculator {
     /// The time of the result that follows one of this time.
     fn time_after(&self, state: &GroupState, time: Time) -> Time {
         let periods = self.sets[state.set].iter().map(|formula| formula.aggregate.period);
-        let running = periods.filter(|period| time.since(state.newest) < *period).min();
+        let running = periods.filter(|period| time.since(state.newest()) < *period).min();
         let step = buckets::length(running.unwrap_or(self.wait())).clamp(MIN_STEP, MAX_STEP);
         time.truncate(step).plus(step)
     }
@@ -113,7 +113,7 @@ impl Calculator {
         let known = self.silence.zip(self.describe(&watch.point, out));
         known.filter(|_| out.acts_on_silence()).is_some_and(|(silence, source)| {
             let trusts_group = silent_results::trusts_group(silence, source);
-            let resumed = if trusts_group { source.whole.resumed } else { source.own.resumed };
+            let resumed = if trusts_group { source.whole.resumed() } else { source.own.resumed() };
             // A series that has stopped stays behind the other series of its group.
             let reported = if trusts_group { source.whole.reported } else { source.own.reported };
             !source.is_sampled

@@ -111,7 +111,7 @@ impl<H: Held> TimeWindow<H> {
             let source =
                 out.sources()?.describe(watch.series, &self.groups.get(group)?.name, group)?;
             let trusts_group = silent_results::trusts_group(silence, source);
-            let resumed = if trusts_group { source.whole.resumed } else { source.own.resumed };
+            let resumed = if trusts_group { source.whole.resumed() } else { source.own.resumed() };
             Some(!source.is_sampled || (silence.counts_matches && resumed < end))
         };
         check().unwrap_or(false)

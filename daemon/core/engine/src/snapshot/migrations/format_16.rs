@@ -3,6 +3,7 @@
 use model::Time;
 use rustc_hash::FxHashMap;
 
+use super::format_20::{read_skews, source_of_lag};
 use crate::RecentTimes;
 use crate::last_seen::{ReadPoints, ReadSpan, Seen, SeriesKey};
 use crate::node::query::NextQuery;
@@ -56,7 +57,7 @@ pub(super) fn read_seen(from: &mut Decoder<'_>) -> Decoded<Seen> {
         times: newest.into_iter().map(|(series, time)| (series, RecentTimes::new(time))).collect(),
         kept,
         read: read.map(Box::new),
-        skews: from.read()?,
+        skews: read_skews(from)?,
         ..Seen::default()
     })
 }
@@ -68,7 +69,7 @@ pub(super) fn read_lag(from: &mut Decoder<'_>) -> Decoded<Lag> {
     let _points: u32 = from.read()?;
     let kept: Vec<Held> = from.read()?;
     let newest = kept.iter().map(|held| held.stamp.time).fold(time, Time::max);
-    Ok(Lag { arrived, time, newest, covered: newest.since(time), kept })
+    Ok(Lag { source: source_of_lag(arrived, time, newest), covered: newest.since(time), kept })
 }
 
 pub(super) fn read_next_query(from: &mut Decoder<'_>) -> Decoded<NextQuery> {

@@ -20,10 +20,14 @@ fn encode(fields: &impl Serialize) -> Vec<u8> {
     postcard::to_vec(fields).expect("plain data")
 }
 
-/// Reads `fields` as version 1 of a part, and checks that it ends where they do.
 fn read_first_version<T: Codec>(fields: &impl Serialize) -> T {
+    read_as(16, fields)
+}
+
+/// Reads `fields` as a part in a released format, and checks that it ends where they do.
+fn read_as<T: Codec>(format: u8, fields: &impl Serialize) -> T {
     let bytes = encode(&(fields, 12_345_u32));
-    let mut from = Decoder::new(&bytes, Versions::default());
+    let mut from = Decoder::new(&bytes, implied_versions(format).expect("released"));
     let part = from.read().expect("decodes");
     assert_eq!(from.read(), Ok(12_345_u32));
     part
@@ -73,7 +77,42 @@ fn a_point_that_format_16_had_seen_is_not_taken_again() {
 #[test]
 fn a_lag_of_format_16_goes_on() {
     let lag: Lag = read_first_version(&(at(100), at(10), 300_u32, Vec::<()>::new()));
-    assert_eq!((lag.arrived, lag.time, lag.newest), (at(100), at(10), at(10)));
+    let source = lag.source;
+    assert_eq!((source.since, source.origin, source.newest()), (at(100), at(10), at(10)));
+}
+
+#[test]
+fn a_lag_of_format_20_goes_on() {
+    let lag: Lag = read_as(20, &(at(100), at(10), at(40), Duration(20 * SECOND), Vec::<()>::new()));
+    let source = lag.source;
+    assert_eq!((source.since, source.origin, source.newest()), (at(100), at(10), at(40)));
+    assert_eq!(lag.covered, Duration(20 * SECOND));
+}
+
+#[test]
+fn only_a_steady_lag_of_format_20_moves_a_read_back() {
+    let [steady, recent] = [7, 8].map(SeriesKey::from_bits);
+    let skews = vec![
+        (steady, Duration(-600 * SECOND), at(700), true),
+        (recent, Duration(-900 * SECOND), at(990), false),
+    ];
+    let none = Vec::<()>::new();
+    let seen: Seen =
+        read_as(20, &((false, false), &none, &none, None::<Time>, 0_usize, None::<()>, skews));
+    assert_eq!([seen.skew(steady), seen.skew(recent)], [Duration(-600 * SECOND), Duration(0)]);
+}
+
+#[test]
+fn a_released_cadence_still_finds_a_hole() {
+    let cadence: Cadence = read_as(20, &(at(100), 1e10_f32, Some(true), 0_u8, 0_u8, 0_u8));
+    assert!(cadence.is_in_step(at(110)) && cadence.has_hole_before(at(120)));
+}
+
+#[test]
+fn a_released_union_keeps_the_usual_pause_of_an_input() {
+    let pauses = vec![Duration(300 * SECOND), Duration(10 * SECOND)];
+    let Pace { deliveries } = read_as(20, &(at(100), pauses, at(90)));
+    assert_eq!((deliveries.newest, deliveries.usual_step()), (at(100), Duration(10 * SECOND)));
 }
 
 #[test]

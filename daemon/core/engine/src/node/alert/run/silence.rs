@@ -128,7 +128,7 @@ impl Evaluator {
         {
             return None;
         }
-        let overdue = source.own.overdue_at().max(source.whole.overdue_at());
+        let overdue = source.own.cadence().overdue_at().max(source.whole.cadence().overdue_at());
         let silent_until = if source.is_sampled && !holds { time.max(overdue) } else { time };
         let due = out.frontier_at(source.arrival(silent_until.plus(silence.precision)));
         Some(Wait { time, due })
