@@ -3,6 +3,7 @@
 
 mod alert_order;
 mod alertmanager;
+mod amtool;
 mod apply;
 mod as_root;
 mod audit;
@@ -31,6 +32,7 @@ mod notify;
 mod old_tls;
 mod openapi;
 mod problems;
+mod prometheus;
 mod promql;
 mod receivers;
 mod recipes;

@@ -19,13 +19,14 @@ const TOUR: &str = "
     getTask listTasks listTopics getTopic listEvents importEvent getEvent listProblems:remedy
     replaceHandler patchHandler getHandler listHandlers testHandler
     acknowledge listAcknowledgements:db1 withdrawAcknowledgements createSilence listSilences
-    applyFolder changeManaged listManaged recordStream recordBatch recordQuery
+    listAlertsV2:db1 listGroupsV2:db1 listReceiversV2:hook getStatusV2 saveSilenceV2 listSilencesV2:db1
+    applyFolder listInhibitions:outage deleteInhibition changeManaged listManaged recordStream recordBatch recordQuery
     getRecording:finished listRecordings replayRecording getReplay:finished replayBatch replayQuery
     listReplays deleteReplay deleteRecording getConfig updateSection getSection updateElement
     getElement listServiceTests getServiceTest testService createUser updateUser getUser listUsers
     deleteUser getWriteToken rotateWriteToken
     getMetrics getStatistics setLogLevel reloadSideloads listStores rebuildStore
-    endAlerts endEvent updateTask listTasks reloadTask";
+    postAlerts postAlertsToTopic endAlerts endEvent updateTask listTasks reloadTask";
 
 struct Description(Json);
 
@@ -91,6 +92,8 @@ fn each_example_gets_the_response_that_is_described() {
     for (step, input) in [
         ("editSilence", text(&silence["id"]).as_bytes()),
         ("endSilence", text(&silence["id"]).as_bytes()),
+        ("getSilenceV2", text(&silence["id"]).as_bytes()),
+        ("expireSilenceV2", text(&silence["id"]).as_bytes()),
         ("confirm=409", b""),
         ("addMember", &invitation.body),
         ("getCluster:warm", b""),

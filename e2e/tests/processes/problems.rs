@@ -61,6 +61,7 @@ pub(crate) const DAMAGED: [&str; 1] = ["damaged"];
 pub(crate) const MUTED: [&str; 1] = ["muted"];
 pub(crate) const LOGINS: [&str; 1] = ["logins"];
 pub(crate) const REFUSED_WRITES: [&str; 1] = ["refused-writes"];
+pub(crate) const WATCHDOG: [&str; 1] = ["watchdog"];
 pub(crate) const HOST: [&str; 4] = ["crash", "no-points", "clock", "disk"];
 
 pub(crate) fn problems(member: &Member) -> Result<Vec<Json>, String> {
@@ -124,6 +125,7 @@ fn these_tests_cause_every_kind() {
         &OUTAGE,
         &LOGINS,
         &REFUSED_WRITES,
+        &WATCHDOG,
         &DOWNTIME,
         &NO_PAST_POINTS,
         &NEVER_BEGUN,

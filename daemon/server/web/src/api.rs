@@ -2,6 +2,7 @@
 
 mod access_log;
 pub(crate) mod acknowledgements;
+mod alertmanager;
 pub(crate) mod alerts;
 mod apply;
 mod cluster;
@@ -26,6 +27,7 @@ mod metrics;
 mod pipeline;
 mod problems;
 mod prometheus_format;
+mod received_alerts;
 mod recordings;
 mod refused_write;
 pub(crate) mod request;

@@ -130,6 +130,9 @@ pub(super) fn without_preview<B>(mut request: axum::http::Request<B>) -> axum::h
 }
 
 /// A known path with an unsupported method gets 404, as in the original.
-pub(super) async fn other_method(method: Method) -> ApiResult<StatusCode> {
-    if method == Method::OPTIONS { Ok(StatusCode::OK) } else { Err(ApiError::no_route()) }
+pub(super) async fn other_method(method: Method, uri: Uri) -> Response {
+    if method == Method::OPTIONS {
+        return StatusCode::OK.into_response();
+    }
+    super::alertmanager::no_route(&method, &uri)
 }

@@ -277,6 +277,11 @@ async fn alerts(out: &mut Families, app: &App, counters: &Counters) -> ApiResult
         "Events stopped by a loop or the hop limit.",
     )
     .value(events.too_many_hops);
+    out.counter(
+        "kapacitor_received_alerts_refused_total",
+        "Posted alerts that were refused because too many were firing.",
+    )
+    .value(events.received_refused);
 
     let decisions = [
         ("warming-up", events.warming_up),

@@ -22,6 +22,8 @@ tags:
     description: Topics, their event states and their handlers, shared by all members.
   - name: points
     description: Line protocol writes. If some lines are invalid, the status is 400, but the valid lines are accepted.
+  - name: alertmanager
+    description: A subset of Alertmanager's API, with its formats and its meaning of matchers, for amtool and Grafana.
   - {name: cluster, description: Members and their problems.}
   - {name: member, description: The member that serves the request.}
   - name: config
@@ -284,11 +286,36 @@ paths:
           content: {application/json: {schema: {$ref: '#/components/schemas/WithdrawnAcknowledgements'}}}
         default: {$ref: '#/components/responses/Error'}
 
+  /kapacitor/v1/inhibitions:
+    get:
+      operationId: listInhibitions
+      tags: [silences]
+      summary: List inhibition rules
+      x-permission: read
+      parameters:
+        - {$ref: '#/components/parameters/pattern'}
+      responses:
+        '200':
+          description: OK
+          content: {application/json: {schema: {$ref: '#/components/schemas/InhibitionList'}}}
+        default: {$ref: '#/components/responses/Error'}
+
+  /kapacitor/v1/inhibitions/{inhibition}:
+    parameters: [{name: inhibition, in: path, required: true, schema: {type: string}, example: outage}]
+    delete:
+      operationId: deleteInhibition
+      tags: [silences]
+      summary: Delete an inhibition rule
+      x-permission: api
+      responses:
+        '204': {description: Done}
+        default: {$ref: '#/components/responses/Error'}
+
   /kapacitor/v1/apply:
     post:
       operationId: applyFolder
       tags: [tasks]
-      summary: Apply a directory of tasks, templates, handlers and silences
+      summary: Apply a directory of tasks, templates, handlers, inhibition rules and silences
       description: If any file is invalid, nothing changes. The set's silences that have no file end, even without `prune`.
       x-permission: api
       parameters: [{$ref: '#/components/parameters/dryRun'}]
@@ -299,6 +326,7 @@ paths:
             schema: {$ref: '#/components/schemas/Folder'}
             example:
               files:
+                inhibitions/outage.yaml: '{source: [alertname=NodeDown], target: [severity=warning], equal: [host]}'
                 tasks/hourly.tick: |
                   dbrp "telegraf"."autogen"
                   batch|query('SELECT mean(usage_idle) FROM telegraf.autogen.cpu').period(1h).every(1h)|log()
@@ -780,6 +808,160 @@ paths:
       responses:
         '204': {description: Done}
         default: {$ref: '#/components/responses/Error'}
+
+  /topics/{topic}/api/v2/alerts:
+    post:
+      operationId: postAlertsToTopic
+      tags: [alerts]
+      summary: Send alerts from Prometheus to a topic
+      description: The request is that of Alertmanager's API. If some alerts are invalid or exceed a limit, the others are still accepted.
+      x-permission: write_points
+      parameters:
+        - {name: topic, in: path, required: true, schema: {type: string}, example: prometheus}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {type: array, items: {$ref: '#/components/schemas/PostedAlert'}}
+            example: [{labels: {alertname: Watchdog, severity: none}}]
+      responses:
+        '200': {description: Done}
+        default: {$ref: '#/components/responses/PostedAlertsError'}
+
+  /api/v2/alerts:
+    get:
+      operationId: listAlertsV2
+      tags: [alertmanager]
+      summary: List firing alerts
+      x-permission: read
+      parameters:
+        - {$ref: '#/components/parameters/labelFilter'}
+        - {$ref: '#/components/parameters/receiverPattern'}
+        - {name: active, in: query, schema: {type: boolean, default: true}}
+        - {name: silenced, in: query, schema: {type: boolean, default: true}}
+        - {name: inhibited, in: query, schema: {type: boolean, default: true}}
+      responses:
+        '200':
+          description: OK
+          content: {application/json: {schema: {type: array, items: {$ref: '#/components/schemas/AlertV2'}}}}
+        default: {$ref: '#/components/responses/AlertmanagerError'}
+    post:
+      operationId: postAlerts
+      tags: [alerts]
+      summary: Send alerts from Prometheus to the topic alerts
+      description: The request is that of Alertmanager's API. If some alerts are invalid or exceed a limit, the others are still accepted.
+      x-permission: write_points
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {type: array, items: {$ref: '#/components/schemas/PostedAlert'}}
+            example: [{labels: {alertname: Watchdog, severity: none}}]
+      responses:
+        '200': {description: Done}
+        default: {$ref: '#/components/responses/PostedAlertsError'}
+
+  /api/v2/alerts/groups:
+    get:
+      operationId: listGroupsV2
+      tags: [alertmanager]
+      summary: List firing alerts by handler and group
+      x-permission: read
+      parameters:
+        - {$ref: '#/components/parameters/labelFilter'}
+        - {$ref: '#/components/parameters/receiverPattern'}
+        - {name: active, in: query, schema: {type: boolean, default: true}}
+        - {name: silenced, in: query, schema: {type: boolean, default: true}}
+        - {name: inhibited, in: query, schema: {type: boolean, default: true}}
+        - {name: muted, in: query, schema: {type: boolean, default: true}}
+      responses:
+        '200':
+          description: OK
+          content: {application/json: {schema: {type: array, items: {$ref: '#/components/schemas/GroupV2'}}}}
+        default: {$ref: '#/components/responses/AlertmanagerError'}
+
+  /api/v2/receivers:
+    get:
+      operationId: listReceiversV2
+      tags: [alertmanager]
+      summary: List handlers as TOPIC/ID
+      x-permission: read
+      responses:
+        '200':
+          description: OK
+          content: {application/json: {schema: {type: array, items: {$ref: '#/components/schemas/ReceiverV2'}}}}
+        default: {$ref: '#/components/responses/AlertmanagerError'}
+
+  /api/v2/status:
+    get:
+      operationId: getStatusV2
+      tags: [alertmanager]
+      summary: Get the version and the members
+      x-permission: read
+      responses:
+        '200':
+          description: OK
+          content: {application/json: {schema: {$ref: '#/components/schemas/StatusV2'}}}
+        default: {$ref: '#/components/responses/AlertmanagerError'}
+
+  /api/v2/silences:
+    get:
+      operationId: listSilencesV2
+      tags: [alertmanager]
+      summary: List silences that have all of the given matchers
+      x-permission: read
+      parameters:
+        - {$ref: '#/components/parameters/labelFilter'}
+        - {name: active, in: query, schema: {type: boolean, default: true}}
+        - {name: pending, in: query, schema: {type: boolean, default: true}}
+        - {name: expired, in: query, schema: {type: boolean, default: true}}
+      responses:
+        '200':
+          description: OK
+          content: {application/json: {schema: {type: array, items: {$ref: '#/components/schemas/SilenceV2'}}}}
+        default: {$ref: '#/components/responses/AlertmanagerError'}
+    post:
+      operationId: saveSilenceV2
+      tags: [alertmanager]
+      summary: Create a silence, or edit the one with the given ID
+      x-permission: silence
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/SilenceV2'}
+            example:
+              matchers: [{name: host, value: db1, isRegex: false}]
+              startsAt: '2099-01-01T00:00:00Z'
+              endsAt: '2100-01-01T00:00:00Z'
+              createdBy: ann
+              comment: maintenance
+      responses:
+        '200':
+          description: OK
+          content: {application/json: {schema: {type: object, required: [silenceID], properties: {silenceID: {type: string}}}}}
+        default: {$ref: '#/components/responses/AlertmanagerError'}
+
+  /api/v2/silence/{silence}:
+    parameters: [{$ref: '#/components/parameters/silence'}]
+    get:
+      operationId: getSilenceV2
+      tags: [alertmanager]
+      summary: Get a silence
+      x-permission: read
+      responses:
+        '200':
+          description: OK
+          content: {application/json: {schema: {$ref: '#/components/schemas/SilenceV2'}}}
+        default: {$ref: '#/components/responses/AlertmanagerError'}
+    delete:
+      operationId: expireSilenceV2
+      tags: [alertmanager]
+      summary: End a silence
+      x-permission: silence
+      responses:
+        '200': {description: Done}
+        default: {$ref: '#/components/responses/AlertmanagerError'}
 
   /api/v2/write:
     post:
@@ -1614,6 +1796,12 @@ components:
     Error:
       description: The request is invalid (400), requires authentication (401) or a permission (403), refers to something that doesn't exist (404), conflicts with the current state (409), or failed.
       content: {application/json: {schema: {$ref: '#/components/schemas/Error'}}}
+    PostedAlertsError:
+      description: Alerts are invalid (400), the request is too large (413), too many alerts are firing (429), or this member can't accept alerts now (503). As in Alertmanager, these errors are strings.
+      content: {application/json: {schema: {oneOf: [{type: string}, {$ref: '#/components/schemas/Error'}]}}}
+    AlertmanagerError:
+      description: The error as a JSON string. Failures of authentication have the usual form.
+      content: {application/json: {schema: {type: string}}}
     TextError:
       description: The error as plain text. The content type is JSON, as in Kapacitor 1.8.
       content: {application/json: {}}
@@ -1719,6 +1907,13 @@ components:
       description: The timestamp precision.
       schema: {type: string, enum: [ns, us, ms, s, auto]}
       example: s
+    labelFilter:
+      name: filter
+      in: query
+      description: One matcher each. `__topic__`, `__task__`, `__alert__` and `__level__` stand for the fields that aren't tags.
+      schema: {type: array, items: {type: string}}
+      example: ['host=db1']
+    receiverPattern: {name: receiver, in: query, description: A regular expression for TOPIC/ID of a handler., schema: {type: string}}
     silence: {name: silence, in: path, required: true, schema: {type: string}}
     task: {name: task, in: path, required: true, schema: {type: string}, example: cpu-high}
     output: {name: output, in: path, required: true, schema: {type: string}, example: latest}
@@ -2034,6 +2229,7 @@ components:
         silenced-until: {type: string, format: date-time, nullable: true}
         acknowledged-by: {type: string, nullable: true}
         no-data-since: {type: string, format: date-time, nullable: true}
+        inhibited-by: {type: string, nullable: true, description: The cause and the inhibition rule.}
 
     AlertList:
       type: object
@@ -2091,6 +2287,16 @@ components:
         more: {type: boolean, description: True if older records were omitted because of the limit.}
         unanswered: {type: array, items: {type: string}, description: The members that did not respond.}
 
+    PostedAlert:
+      type: object
+      required: [labels]
+      properties:
+        labels: {type: object, additionalProperties: {type: string}}
+        annotations: {type: object, additionalProperties: {type: string}}
+        startsAt: {type: string, format: date-time}
+        endsAt: {type: string, format: date-time, description: 'A past time resolves the alert. By default, five minutes from now.'}
+        generatorURL: {type: string}
+
     AlertRecord:
       type: object
       required: [raised, time, level, id, task, message, tags, fields, deliveries]
@@ -2111,6 +2317,7 @@ components:
         message: {type: string}
         tags: {type: object, additionalProperties: {type: string}}
         fields: {type: object, additionalProperties: true}
+        annotations: {type: object, additionalProperties: {type: string}, description: Only for an alert that was posted to /api/v2/alerts.}
         deliveries: {type: array, items: {$ref: '#/components/schemas/Delivery'}}
 
     Delivery:
@@ -2218,6 +2425,101 @@ components:
       required: [silences]
       properties:
         silences: {type: array, items: {$ref: '#/components/schemas/Silence'}}
+
+    Inhibition:
+      type: object
+      required: [source, target]
+      properties:
+        id: {type: string}
+        source: {type: array, items: {type: string}, description: Matchers for the alerts that inhibit others.}
+        target: {type: array, items: {type: string}, description: Matchers for the alerts that are inhibited.}
+        equal: {type: array, items: {type: string}, description: Tags that must have the same value in both.}
+        comment: {type: string}
+
+    InhibitionList:
+      type: object
+      required: [inhibitions]
+      properties:
+        inhibitions: {type: array, items: {$ref: '#/components/schemas/Inhibition'}}
+
+    LabelsV2: {type: object, additionalProperties: {type: string}}
+
+    ReceiverV2:
+      type: object
+      required: [name]
+      properties:
+        name: {type: string}
+
+    AlertV2:
+      type: object
+      required: [labels, annotations, fingerprint, startsAt, updatedAt, endsAt, status, receivers]
+      properties:
+        labels: {$ref: '#/components/schemas/LabelsV2'}
+        annotations: {$ref: '#/components/schemas/LabelsV2'}
+        fingerprint: {type: string}
+        startsAt: {type: string, format: date-time}
+        updatedAt: {type: string, format: date-time}
+        endsAt: {type: string, format: date-time, description: 'For the alert of a task, always an hour from now.'}
+        generatorURL: {type: string}
+        receivers: {type: array, items: {$ref: '#/components/schemas/ReceiverV2'}}
+        status:
+          type: object
+          required: [state, silencedBy, inhibitedBy, mutedBy]
+          properties:
+            state: {type: string, enum: [active, suppressed]}
+            silencedBy: {type: array, items: {type: string}}
+            inhibitedBy: {type: array, items: {type: string}}
+            mutedBy: {type: array, items: {type: string}, description: Always empty.}
+
+    GroupV2:
+      type: object
+      required: [labels, routeLabels, receiver, alerts]
+      properties:
+        labels: {$ref: '#/components/schemas/LabelsV2'}
+        routeLabels: {$ref: '#/components/schemas/LabelsV2'}
+        receiver: {$ref: '#/components/schemas/ReceiverV2'}
+        alerts: {type: array, items: {$ref: '#/components/schemas/AlertV2'}}
+
+    SilenceV2:
+      type: object
+      required: [matchers, startsAt, endsAt, createdBy, comment]
+      properties:
+        id: {type: string}
+        matchers:
+          type: array
+          items:
+            type: object
+            required: [name, value, isRegex]
+            properties:
+              name: {type: string}
+              value: {type: string}
+              isRegex: {type: boolean}
+              isEqual: {type: boolean, default: true}
+        startsAt: {type: string, format: date-time}
+        endsAt: {type: string, format: date-time}
+        createdBy: {type: string, description: The name of a logged-in user replaces it.}
+        comment: {type: string}
+        annotations: {type: object, description: Must be empty.}
+        updatedAt: {type: string, format: date-time, readOnly: true}
+        status:
+          type: object
+          readOnly: true
+          properties:
+            state: {type: string, enum: [active, pending, expired]}
+
+    StatusV2:
+      type: object
+      required: [cluster, versionInfo, config, uptime]
+      properties:
+        cluster:
+          type: object
+          properties:
+            name: {type: string}
+            status: {type: string, enum: [ready, settling]}
+            peers: {type: array, items: {type: object, properties: {name: {type: string}, address: {type: string}}}}
+        versionInfo: {type: object, additionalProperties: {type: string}}
+        config: {type: object, properties: {original: {type: string, description: A placeholder.}}}
+        uptime: {type: string, format: date-time, description: When the member started.}
 
     NewAcknowledgement:
       type: object
@@ -2770,7 +3072,7 @@ components:
       type: object
       required: [kind, id]
       properties:
-        kind: {type: string, enum: [template, task, handler]}
+        kind: {type: string, enum: [template, task, handler, inhibition]}
         id: {type: string}
         topic: {type: string}
 
@@ -2794,6 +3096,7 @@ components:
       properties:
         managed: {type: array, items: {$ref: '#/components/schemas/ManagedState'}}
         takes-overrides: {type: boolean, description: 'Absent on earlier releases, which would drop the overrides of a task.'}
+        takes-inhibitions: {type: boolean, description: 'Absent on earlier releases, which have no inhibition rules.'}
 
     ManagedTemplate:
       type: object
@@ -2828,6 +3131,14 @@ components:
           type: object
           additionalProperties: true
           description: A handler with its topic, and owner.operator.revision.
+        inhibition:
+          type: object
+          required: [id, revision, prefix, fields]
+          properties:
+            id: {type: string}
+            revision: {type: string}
+            prefix: {type: string, description: The rule applies only to the topics and tasks whose names begin with this.}
+            fields: {$ref: '#/components/schemas/Inhibition'}
         delete: {$ref: '#/components/schemas/DefinitionKey'}
 
     ManagedChanges:

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use app::App;
 use app::status::problems::Problems;
 use axum::extract::{DefaultBodyLimit, MatchedPath, Request, State};
-use axum::http::{Extensions, HeaderMap, Method};
+use axum::http::{Extensions, HeaderMap, Method, Uri};
 use axum::middleware::{Next, from_fn_with_state};
 use axum::response::{IntoResponse as _, Redirect, Response};
 use axum::{Extension, Router};
@@ -24,7 +24,7 @@ use super::external_path::{ExternalPath, Target};
 use super::request::Params;
 use super::response::{ApiError, Streamed};
 use super::routes::{self, Route, RouteRules};
-use super::{ErrorPage, frame, login, write};
+use super::{ErrorPage, alertmanager, frame, login, write};
 
 /// With this header, a definition never gets the permission `exec`. `kapacitor import` sends it.
 const DECLINES_EXEC: &str = "x-kapacitor-without-exec";
@@ -56,7 +56,7 @@ impl Api {
         let router = all
             .into_iter()
             .fold(Router::new(), |router, route| router.route(&route.path, route.handler))
-            .fallback(async || ApiError::no_route())
+            .fallback(async |method: Method, uri: Uri| alertmanager::no_route(&method, &uri))
             .method_not_allowed_fallback(frame::other_method)
             .layer(Extension(problems))
             .layer(DefaultBodyLimit::max(BODY_LIMIT))

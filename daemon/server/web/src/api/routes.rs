@@ -79,6 +79,8 @@ pub(super) fn all() -> Vec<Route> {
         route("POST /cluster/query", WritePoints, write::query),
         route("GET /metrics", Metrics, metrics::metrics),
     ];
+    all.extend(super::received_alerts::routes());
+    all.extend(super::alertmanager::routes());
     all.extend(WRITES.map(|(path, needs)| route(&format!("POST {path}"), needs, write::write)));
     all.extend(v1().map(|route| Route { path: format!("/kapacitor/v1{}", route.path), ..route }));
     all

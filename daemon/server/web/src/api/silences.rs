@@ -203,7 +203,7 @@ async fn share(app: &App, silences: &[Silence]) -> ApiResult<()> {
     Ok(())
 }
 
-fn new_id() -> String {
+pub(super) fn new_id() -> String {
     uuid::Uuid::new_v4().to_string()
 }
 
