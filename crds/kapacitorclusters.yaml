@@ -617,7 +617,7 @@ spec:
                 - message: 'the default influxdb cannot have namespaces: add a separate entry with its own credentials for them'
                   rule: self.all(i, !has(i.namespaces) || i.namespaces.size() == 0 || (self.size() > 1 && !i.default))
               load:
-                description: ConfigMaps with tasks, templates and handlers to load on every member.
+                description: ConfigMaps with tasks, templates, handlers and inhibition rules to load on every member.
                 items:
                   description: Files to add to every member's load directory.
                   properties:
@@ -636,11 +636,12 @@ spec:
                       - name
                       type: object
                     kind:
-                      description: 'What the ConfigMap contains: tasks, templates or handlers.'
+                      description: 'What the ConfigMap contains: tasks, templates, handlers or inhibitions.'
                       enum:
                       - tasks
                       - templates
                       - handlers
+                      - inhibitions
                       type: string
                   required:
                   - configMapRef
@@ -1014,7 +1015,7 @@ spec:
                     type: string
                 type: object
               taskSelector:
-                description: Label selector for KapacitorTasks, KapacitorTemplates and KapacitorHandlers. An empty selector matches all of them.
+                description: Label selector for KapacitorTasks, KapacitorTemplates, KapacitorHandlers and KapacitorInhibitions. An empty selector matches all of them.
                 nullable: true
                 properties:
                   matchExpressions:

@@ -38,6 +38,11 @@ annotations:
       name: kapacitorhandlers.kapacitor.dev
       displayName: Handler
       description: Sends a topic's alerts to a receiver.
+    - kind: KapacitorInhibition
+      version: v1alpha1
+      name: kapacitorinhibitions.kapacitor.dev
+      displayName: Inhibition rule
+      description: Holds back some alerts while others are firing.
   artifacthub.io/crdsExamples: |
     - apiVersion: kapacitor.dev/v1alpha1
       kind: KapacitorCluster
@@ -79,3 +84,10 @@ annotations:
         options:
           channel: "#ops"
           url: {secretKeyRef: {name: slack, key: url}}
+    - apiVersion: kapacitor.dev/v1alpha1
+      kind: KapacitorInhibition
+      metadata: {name: node-down}
+      spec:
+        source: [alertname=NodeDown]
+        target: [severity=~warning|info]
+        equal: [instance]

@@ -45,8 +45,9 @@ pub(crate) use bounded_json::value as bounded_value;
 pub use bounded_json::{MAX_OVERRIDE_VALUES, MAX_VALUES, TOO_LARGE};
 pub use cleanup::{Cleanup, CleanupPolicy};
 pub use definitions::{
-    DbrpSpec, DefinitionStatus, KapacitorHandler, KapacitorHandlerSpec, KapacitorTask,
-    KapacitorTaskSpec, KapacitorTemplate, KapacitorTemplateSpec,
+    DbrpSpec, DefinitionStatus, KapacitorHandler, KapacitorHandlerSpec, KapacitorInhibition,
+    KapacitorInhibitionSpec, KapacitorTask, KapacitorTaskSpec, KapacitorTemplate,
+    KapacitorTemplateSpec,
 };
 pub use duration::Duration;
 pub use influxdb::{Influxdb, InfluxdbTls, SubscriptionProtocol};
@@ -191,13 +192,13 @@ pub struct KapacitorClusterSpec {
     #[serde(default)]
     pub service: Service,
 
-    /// ConfigMaps with tasks, templates and handlers to load on every member.
+    /// ConfigMaps with tasks, templates, handlers and inhibition rules to load on every member.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 50))]
     pub load: Vec<Load>,
 
-    /// Label selector for KapacitorTasks, KapacitorTemplates and KapacitorHandlers. An empty
-    /// selector matches all of them.
+    /// Label selector for KapacitorTasks, KapacitorTemplates, KapacitorHandlers and
+    /// KapacitorInhibitions. An empty selector matches all of them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub task_selector: Option<LabelSelector>,
 
@@ -322,7 +323,7 @@ impl Default for KapacitorClusterSpec {
 }
 
 /// The file names and contents of `crds/` and of the chart's copy.
-pub fn files() -> [(String, String); 4] {
+pub fn files() -> [(String, String); 5] {
     let with_columns = |mut crd: CustomResourceDefinition| {
         let columns = definitions::COLUMNS.map(|column| {
             let [name, type_, json_path] = column.map(str::to_owned);
@@ -333,7 +334,7 @@ pub fn files() -> [(String, String); 4] {
     };
     let [tasks, templates, handlers] =
         [KapacitorTask::crd(), KapacitorTemplate::crd(), KapacitorHandler::crd()].map(with_columns);
-    [KapacitorCluster::crd(), tasks, templates, handlers]
+    [KapacitorCluster::crd(), tasks, templates, handlers, with_columns(KapacitorInhibition::crd())]
         .map(|crd| (format!("{}.yaml", crd.spec.names.plural), yaml(crd)))
 }
 

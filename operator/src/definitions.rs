@@ -1,4 +1,5 @@
-//! Keeps the tasks, templates and handlers of each cluster equal to the resources that it selects.
+//! Keeps the tasks, templates, handlers and inhibition rules of each cluster equal to the resources
+//! that it selects.
 //!
 //! ```text
 //! watch resources → check each
@@ -32,7 +33,9 @@ use tokio::sync::{Notify, watch};
 use tokio::task::JoinHandle;
 
 use crate::context::{Context, Object};
-use crate::crd::{KapacitorCluster, KapacitorHandler, KapacitorTask, KapacitorTemplate};
+use crate::crd::{
+    KapacitorCluster, KapacitorHandler, KapacitorInhibition, KapacitorTask, KapacitorTemplate,
+};
 use crate::decoded::Decoded;
 use cache::{Cache, ObjectKey};
 pub(crate) use check::{check_in_child, run_as_child};
@@ -52,6 +55,7 @@ struct Shared {
     templates: Cache<Definition>,
     tasks: Cache<Definition>,
     handlers: Cache<Definition>,
+    inhibitions: Cache<Definition>,
     /// Signals a change in any cache.
     changed: watch::Sender<()>,
     /// The latest verdicts of each cluster.
@@ -68,6 +72,7 @@ pub async fn run(context: Arc<Context>) {
         templates: Cache::default(),
         tasks: Cache::default(),
         handlers: Cache::default(),
+        inhibitions: Cache::default(),
         changed: watch::Sender::new(()),
         verdicts: Mutex::default(),
         reported: Notify::new(),
@@ -91,6 +96,10 @@ pub async fn run(context: Arc<Context>) {
             shared.watch(&shared.handlers, scope, |handler: Decoded<KapacitorHandler>, old| {
                 let KapacitorHandler { spec, status, .. } = &handler.object;
                 Definition::new(&handler, DefinitionSpec::Handler(spec.clone()), status, old)
+            }),
+            shared.watch(&shared.inhibitions, scope, |rule: Decoded<KapacitorInhibition>, old| {
+                let KapacitorInhibition { spec, status, .. } = &rule.object;
+                Definition::new(&rule, DefinitionSpec::Inhibition(spec.clone()), status, old)
             }),
         ]);
 
@@ -141,24 +150,23 @@ impl Shared {
         cache.watch(self.context.scoped_api(scope), scope, convert, self).boxed()
     }
 
+    fn caches(&self) -> [&Cache<Definition>; 4] {
+        [&self.templates, &self.tasks, &self.handlers, &self.inhibitions]
+    }
+
     fn is_complete(&self) -> bool {
         self.clusters.is_complete()
             && self.namespaces.is_complete()
-            && [&self.templates, &self.tasks, &self.handlers]
-                .iter()
-                .all(|cache| cache.is_complete())
+            && self.caches().iter().all(|cache| cache.is_complete())
     }
 
-    /// The namespaces in which a list of tasks, templates or handlers is missing.
+    /// The namespaces in which a list of definitions is missing.
     fn unreadable_namespaces(&self) -> BTreeSet<String> {
-        [&self.templates, &self.tasks, &self.handlers]
-            .into_iter()
-            .flat_map(Cache::forbidden)
-            .collect()
+        self.caches().into_iter().flat_map(Cache::forbidden).collect()
     }
 
     fn definitions(&self) -> Vec<Arc<Definition>> {
-        [self.templates.all(), self.tasks.all(), self.handlers.all()].concat()
+        self.caches().map(Cache::all).concat()
     }
 
     fn selects(&self, selection: &Selection, definition: &Definition) -> bool {

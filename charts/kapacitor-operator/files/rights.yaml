@@ -9,10 +9,10 @@
   verbs: [patch]
 # Tasks, templates and handlers.
 - apiGroups: [kapacitor.dev]
-  resources: [kapacitortasks, kapacitortemplates, kapacitorhandlers]
+  resources: [kapacitortasks, kapacitortemplates, kapacitorhandlers, kapacitorinhibitions]
   verbs: [list, watch]
 - apiGroups: [kapacitor.dev]
-  resources: [kapacitortasks/status, kapacitortemplates/status, kapacitorhandlers/status]
+  resources: [kapacitortasks/status, kapacitortemplates/status, kapacitorhandlers/status, kapacitorinhibitions/status]
   verbs: [patch]
 {{- if not .Values.watchNamespaces }}
 # The labels that namespaceSelector matches.

@@ -17,7 +17,7 @@ rules:
     resources: [kapacitorclusters, kapacitorclusters/status, kapacitorclusters/scale]
     verbs: [get, list, watch]
   - apiGroups: [kapacitor.dev]
-    resources: [kapacitortasks, kapacitortemplates, kapacitorhandlers]
+    resources: [kapacitortasks, kapacitortemplates, kapacitorhandlers, kapacitorinhibitions]
     verbs: [get, list, watch]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
@@ -48,6 +48,6 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
 rules:
   - apiGroups: [kapacitor.dev]
-    resources: [kapacitortasks, kapacitortemplates, kapacitorhandlers]
+    resources: [kapacitortasks, kapacitortemplates, kapacitorhandlers, kapacitorinhibitions]
     verbs: [get, list, watch, create, update, patch, delete, deletecollection]
 {{- end }}

@@ -22,7 +22,7 @@ webhooks:
       - apiGroups: [kapacitor.dev]
         apiVersions: [v1alpha1]
         operations: [CREATE, UPDATE]
-        resources: [kapacitortasks, kapacitortemplates, kapacitorhandlers]
+        resources: [kapacitortasks, kapacitortemplates, kapacitorhandlers, kapacitorinhibitions]
     {{- with $.Values.watchNamespaces }}
     namespaceSelector:
       matchExpressions:

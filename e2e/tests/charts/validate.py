@@ -17,6 +17,7 @@ OURS = {
     'HTTPRoute',
     'KapacitorCluster',
     'KapacitorHandler',
+    'KapacitorInhibition',
     'PodMonitor',
     'PrometheusRule',
     'ServiceMonitor',

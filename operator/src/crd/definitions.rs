@@ -1,4 +1,5 @@
-//! The resources KapacitorTask, KapacitorTemplate and KapacitorHandler, and their common status.
+//! The resources KapacitorTask, KapacitorTemplate, KapacitorHandler and KapacitorInhibition, and
+//! their common status.
 
 #![expect(unreachable_pub, reason = "KubeSchema generates a second type inside a function")]
 
@@ -158,6 +159,39 @@ pub struct KapacitorHandlerSpec {
     )]
     #[schemars(schema_with = "notify_schema")]
     pub notify: Value,
+}
+
+/// A rule that holds back some alerts while others are firing.
+#[derive(CustomResource, KubeSchema, Clone, Debug, Serialize, Deserialize)]
+#[kube(
+    group = "kapacitor.dev",
+    version = "v1alpha1",
+    kind = "KapacitorInhibition",
+    shortname = "kinh",
+    category = "kapacitor",
+    namespaced,
+    status = "DefinitionStatus",
+    doc = "A rule that holds back some alerts while others are firing. Outside the cluster's \
+           namespace, it only applies to the topics of its own namespace."
+)]
+pub struct KapacitorInhibitionSpec {
+    /// Matchers for the alerts that inhibit others, such as `[alertname=NodeDown]`.
+    #[schemars(length(min = 1, max = 32))]
+    pub source: Vec<String>,
+
+    /// Matchers for the alerts that are inhibited, such as `[severity=~warning|info]`.
+    #[schemars(length(min = 1, max = 32))]
+    pub target: Vec<String>,
+
+    /// Tags that must have the same value in both alerts, such as `[instance]`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 32))]
+    pub equal: Vec<String>,
+
+    /// The reason for the rule.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 1000))]
+    pub comment: Option<String>,
 }
 
 /// Observed state of the resource in the clusters that select it.

@@ -57,7 +57,8 @@ fn examples_and_renders_of_the_chart_are_followed() {
     let in_files = files().into_iter().map(|file| (documents(&file), file));
     for (documents, file) in in_files.chain([(on_artifact_hub, chart)]) {
         let shown = file.display();
-        let kinds = ["KapacitorTask", "KapacitorTemplate", "KapacitorHandler"];
+        let kinds =
+            ["KapacitorTask", "KapacitorTemplate", "KapacitorHandler", "KapacitorInhibition"];
         for definition in
             documents.iter().filter(|document| kinds.iter().any(|kind| document["kind"] == *kind))
         {

@@ -55,7 +55,7 @@ pub struct Load {
     /// members without a restart. If several ConfigMaps of the same kind contain the same key, the
     /// last one wins.
     pub config_map_ref: ConfigMapRef,
-    /// What the ConfigMap contains: tasks, templates or handlers.
+    /// What the ConfigMap contains: tasks, templates, handlers or inhibitions.
     pub kind: LoadKind,
 }
 
@@ -71,11 +71,13 @@ pub enum LoadKind {
     Templates,
     /// Handlers of topics, YAML or JSON.
     Handlers,
+    /// Inhibition rules, YAML or JSON.
+    Inhibitions,
 }
 
 impl LoadKind {
     /// All, in the order in which members load them.
-    pub const ALL: [Self; 3] = [Self::Templates, Self::Tasks, Self::Handlers];
+    pub const ALL: [Self; 4] = [Self::Inhibitions, Self::Templates, Self::Tasks, Self::Handlers];
 
     /// The folder.
     pub fn as_str(self) -> &'static str {
@@ -83,6 +85,7 @@ impl LoadKind {
             Self::Tasks => "tasks",
             Self::Templates => "templates",
             Self::Handlers => "handlers",
+            Self::Inhibitions => "inhibitions",
         }
     }
 }

@@ -1,5 +1,5 @@
-//! A task, template or handler resource, and the checks that need no cluster. The webhook runs the
-//! same checks.
+//! A task, template, handler or inhibition resource, and the checks that need no cluster. The
+//! webhook runs the same checks.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
@@ -20,8 +20,8 @@ use tick::{Diagnostic, TaskType};
 use super::Labels;
 use crate::context::Object;
 use crate::crd::{
-    DefinitionStatus, KapacitorHandlerSpec, KapacitorTaskSpec, KapacitorTemplateSpec,
-    MAX_OVERRIDE_VALUES, MAX_VALUES, SecretKeyRef, TOO_LARGE,
+    DefinitionStatus, KapacitorHandlerSpec, KapacitorInhibitionSpec, KapacitorTaskSpec,
+    KapacitorTemplateSpec, MAX_OVERRIDE_VALUES, MAX_VALUES, SecretKeyRef, TOO_LARGE,
 };
 use crate::decoded::Decoded;
 
@@ -38,6 +38,8 @@ pub(crate) enum DefinitionSpec {
     Task(KapacitorTaskSpec),
     #[serde(rename = "KapacitorHandler")]
     Handler(KapacitorHandlerSpec),
+    #[serde(rename = "KapacitorInhibition")]
+    Inhibition(KapacitorInhibitionSpec),
 }
 
 /// The things that a valid spec uses.
@@ -114,7 +116,7 @@ impl DefinitionSpec {
         match self {
             Self::Template(template) => Some(&template.script),
             Self::Task(task) => task.script.as_deref(),
-            Self::Handler(_) => None,
+            Self::Handler(_) | Self::Inhibition(_) => None,
         }
     }
 
@@ -129,6 +131,10 @@ impl DefinitionSpec {
         match self {
             Self::Template(_) => {}
             Self::Handler(handler) => return check_handler(handler),
+            Self::Inhibition(rule) => {
+                let checked = client::folder::inhibition_from_fields("rule", &rule_fields(rule));
+                checked.map_err(|error| format!("spec.{}", error.message))?;
+            }
             Self::Task(task) if task.vars == TOO_LARGE => {
                 return Err(format!(
                     "spec.vars is nested too deeply or has more than {MAX_VALUES} values"
@@ -210,6 +216,11 @@ pub(super) fn handler_spec(
     read: &mut dyn FnMut(SecretKeyRef) -> String,
 ) -> Result<HandlerSpec, InvalidDefinition> {
     handler_resource::convert(&json!(handler), id, &mut |secret| read(key_ref(secret)))
+}
+
+/// The keys that the rule would have in a file.
+pub(super) fn rule_fields(rule: &KapacitorInhibitionSpec) -> Map<String, Value> {
+    json!(rule).as_object().cloned().expect("a spec is an object")
 }
 
 fn key_ref(SecretKey { name, key }: SecretKey) -> SecretKeyRef {

@@ -13,7 +13,7 @@ use kube::core::{Selector, SelectorExt as _};
 use serde_json::Value;
 
 use super::Labels;
-use super::resource::{Definition, DefinitionSpec, handler_spec, task_overrides};
+use super::resource::{Definition, DefinitionSpec, handler_spec, rule_fields, task_overrides};
 use super::status::{DefinitionReason, Verdict};
 use crate::context::Options;
 use crate::crd::{KapacitorCluster, SecretKeyRef};
@@ -207,6 +207,7 @@ impl Selection {
                 DefinitionSpec::Handler(handler) => {
                     (DefinitionKind::Handler, format!("{prefix}{}", handler.topic), None)
                 }
+                DefinitionSpec::Inhibition(_) => (DefinitionKind::Inhibition, String::new(), None),
             };
             let key = DefinitionKey { kind, id: format!("{prefix}{}", definition.name), topic };
 
@@ -355,6 +356,10 @@ impl Entry {
                 spec.owner = Owner::Operator(Box::new(management));
                 spec.secrets = secrets;
                 ManagedChange::Handler(spec)
+            }
+            DefinitionSpec::Inhibition(rule) => {
+                let prefix = self.prefix.clone();
+                ManagedChange::Inhibition { id, revision, prefix, fields: rule_fields(rule) }
             }
         }
     }

@@ -137,7 +137,7 @@ fn kubectl_explains_the_options_of_notify_that_members_know() {
     let mut known: Vec<&str> = known.split(", ").collect();
     known.sort_unstable();
 
-    let [.., (_, handlers)] = crate::crd::files();
+    let [.., (_, handlers), _] = crate::crd::files();
     let crd = yaml(&handlers);
     let spec = &crd["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["properties"]["spec"];
     let explained = spec["properties"]["notify"]["properties"].as_object().expect("fields");
@@ -567,4 +567,23 @@ fn a_refused_change_has_the_counts_of_the_version_that_runs() {
     }
     let on_its_way = sync::judge(&before[0], &inventories);
     assert_eq!(counts(&on_its_way), (0, 2, 5));
+}
+
+#[test]
+fn an_inhibition_rule_is_checked_and_confined_to_its_namespace() {
+    let rule = "{source: [a=b], target: [c=d], equal: [host]}";
+    let lines = [format!("Inhibition ops/outage {rule}"), format!("Inhibition a/outage {rule}")];
+    let sent = plan(&[&lines[0], &lines[1]]).into_iter().map(|entry| {
+        assert!(entry.obstacle.is_none());
+        let ManagedChange::Inhibition { id, prefix, fields, .. } = entry.change(|_| String::new())
+        else {
+            panic!("expected an inhibition rule")
+        };
+        assert_eq!(Value::Object(fields), yaml(rule));
+        format!("{id} in {prefix:?}")
+    });
+    assert_eq!(sent.collect::<Vec<_>>(), [r#"outage in """#, r#"a.outage in "a.""#]);
+
+    let error = spec("Inhibition", "{source: [a=b], target: [c]}").check().expect_err("invalid");
+    assert!(error.starts_with("spec.target: invalid matcher"), "{error}");
 }

@@ -1,5 +1,5 @@
-//! `/managed`: tasks, templates and handlers that a controller, such as the Kubernetes operator,
-//! keeps up to date.
+//! `/managed`: the definitions that a controller, such as the Kubernetes operator, keeps up to
+//! date.
 //!
 //! The controller gives each definition a revision. A change through the rest of the API clears the
 //! revision, which shows the controller that it must send the definition again. Other definitions
@@ -19,6 +19,7 @@ pub enum DefinitionKind {
     Template,
     Task,
     Handler,
+    Inhibition,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -99,6 +100,14 @@ pub enum ManagedChange {
     Task(ManagedTask),
     /// [`HandlerSpec::owner`] has the revision.
     Handler(HandlerSpec),
+    Inhibition {
+        id: String,
+        revision: String,
+        /// The rule applies only to the topics and tasks whose names begin with this.
+        prefix: String,
+        /// The keys of a file of [`crate::folder::INHIBITIONS`].
+        fields: Map<String, Json>,
+    },
     Delete(DefinitionKey),
 }
 
@@ -142,13 +151,18 @@ pub enum RejectionKind {
     Conflict,
 }
 
-/// The key in the response of `GET /managed` that members of earlier releases lack. They would accept
-/// a task and drop its overrides.
-const TAKES_OVERRIDES: &str = "takes-overrides";
-
 impl ManagedChange {
-    fn has_overrides(&self) -> bool {
-        matches!(self, Self::Task(task) if !task.overrides.is_empty())
+    /// The feature that it needs, and the key with which a member announces that in the response of
+    /// `GET /managed`. An earlier release would drop overrides, and refuse a whole request that has
+    /// an inhibition rule.
+    fn feature(&self) -> Option<(&'static str, &'static str)> {
+        match self {
+            Self::Task(task) if !task.overrides.is_empty() => {
+                Some(("overrides", "takes-overrides"))
+            }
+            Self::Inhibition { .. } => Some(("inhibition rules", "takes-inhibitions")),
+            _ => None,
+        }
     }
 
     pub fn key(&self) -> DefinitionKey {
@@ -156,6 +170,7 @@ impl ManagedChange {
             Self::Template { id, .. } => (DefinitionKind::Template, id, ""),
             Self::Task(task) => (DefinitionKind::Task, &task.id, ""),
             Self::Handler(spec) => (DefinitionKind::Handler, &spec.id, &*spec.topic),
+            Self::Inhibition { id, .. } => (DefinitionKind::Inhibition, id, ""),
             Self::Delete(key) => return key.clone(),
         };
         DefinitionKey { kind, id: id.clone(), topic: topic.to_owned() }
@@ -175,16 +190,20 @@ impl Client {
     /// Only the [errors of any request](Self#errors). An invalid change is a [`Rejection`], not an
     /// error.
     pub async fn change_managed(&self, changes: &[ManagedChange]) -> Result<Vec<Rejection>, Error> {
-        let would_drop = changes.iter().any(ManagedChange::has_overrides)
-            && self.get::<Json>(&["managed"], &[]).await?[TAKES_OVERRIDES] != true;
-        let (held, sent): (Vec<_>, Vec<_>) =
-            changes.iter().partition(|change| would_drop && change.has_overrides());
+        let mut announced = Json::Null;
+        if changes.iter().any(|change| change.feature().is_some()) {
+            announced = self.get(&["managed"], &[]).await?;
+        }
+        let lacking = |change: &ManagedChange| {
+            change.feature().filter(|(_, key)| announced[*key] != true).map(|(feature, _)| feature)
+        };
+        let sent: Vec<_> = changes.iter().filter(|change| lacking(change).is_none()).collect();
         let response = self.post(&["managed"], json!({"changes": sent})).await?;
         let mut rejections: Vec<Rejection> = response.decode_list("rejections")?;
-        rejections.extend(held.into_iter().map(|change| Rejection {
-            key: change.key(),
-            kind: RejectionKind::Invalid,
-            error: "every member must support overrides first: upgrade the cluster".to_owned(),
+        rejections.extend(changes.iter().filter_map(|change| {
+            let feature = lacking(change)?;
+            let error = format!("every member must support {feature} first: upgrade the cluster");
+            Some(Rejection { key: change.key(), kind: RejectionKind::Invalid, error })
         }));
         Ok(rejections)
     }

@@ -31,6 +31,7 @@ use crate::file;
 pub(super) const TASK: &str = "KapacitorTask";
 pub(super) const TEMPLATE: &str = "KapacitorTemplate";
 pub(super) const HANDLER: &str = "KapacitorHandler";
+pub(super) const INHIBITION: &str = "KapacitorInhibition";
 const CLUSTER: &str = "KapacitorCluster";
 
 /// The beginning of the `apiVersion` of these kinds.
@@ -134,7 +135,7 @@ fn objects<'a>(pointer: &str, list: &'a Json) -> Vec<(String, &'a Json)> {
 /// Either the kind or the group is enough, so that a typo in the other one is found.
 fn is_rule(object: &Json) -> bool {
     match text(&object["kind"]) {
-        TASK | TEMPLATE | HANDLER => true,
+        TASK | TEMPLATE | HANDLER | INHIBITION => true,
         CLUSTER => false,
         _ => text(&object["apiVersion"]).starts_with(GROUP) && object.get("items").is_none(),
     }
@@ -256,6 +257,13 @@ impl Resource {
             vars: self.spec()["vars"].as_object().cloned().unwrap_or_default(),
             dbrps: self.spec()["dbrps"].as_array().into_iter().flatten().map(dbrp).collect(),
         })
+    }
+
+    /// Checks an inhibition rule.
+    pub(super) fn inhibition(&self) -> Result<notify::InhibitionRule, String> {
+        self.validate()?;
+        let fields = self.spec().as_object().cloned().unwrap_or_default();
+        folder::inhibition_from_fields(self.name(), &fields).map_err(|error| self.spec_error(error))
     }
 
     /// Checks a handler, and returns it with stand-ins for the values from Secrets.

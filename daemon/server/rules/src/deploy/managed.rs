@@ -9,6 +9,7 @@ use client::managed::{
     RejectionKind,
 };
 use dataplane::definition::{TaskError, TaskKind, TaskRequest, TaskResult, TaskStatus, script};
+use notify::InhibitionRule;
 use platform::access::auth::exec_permission::ExecRight;
 use rpc::RegisterKey;
 
@@ -68,10 +69,11 @@ pub async fn apply_changes(
 ) -> Result<Vec<Rejection>, DeployError> {
     let mut plan = Plan::begin(tasks, Source::Operator(Management::default()), right).await;
     let handlers = current_handlers(tasks).await?;
+    let inhibitions = plan.current_inhibitions().await?;
     let keys: Vec<_> = changes.iter().map(ManagedChange::key).collect();
     let rejections = changes.into_iter().filter_map(|change| {
         let key = change.key();
-        let error = add(&mut plan, &handlers, change).err()?;
+        let error = add(&mut plan, &handlers, &inhibitions, change).err()?;
         let kind = match error {
             TaskError::Forbidden(_) => RejectionKind::Forbidden,
             TaskError::Conflict(_) => RejectionKind::Conflict,
@@ -94,12 +96,14 @@ fn register_key(key: &DefinitionKey) -> RegisterKey {
         DefinitionKind::Task => RegisterKey::task(&key.id),
         DefinitionKind::Template => RegisterKey::template(&key.id),
         DefinitionKind::Handler => RegisterKey::handler(&key.topic, &key.id),
+        DefinitionKind::Inhibition => RegisterKey::inhibition(&key.id),
     }
 }
 
 fn add(
     plan: &mut Plan<'_>,
     handlers: &BTreeMap<HandlerName, HandlerSpec>,
+    inhibitions: &BTreeMap<String, InhibitionRule>,
     change: ManagedChange,
 ) -> TaskResult {
     match change {
@@ -137,9 +141,18 @@ fn add(
             plan.source = Source::Operator(spec.owner.management().cloned().unwrap_or_default());
             plan.define_handler(handlers.get(&spec.name()), spec, None).map(drop)
         }
+        ManagedChange::Inhibition { id, revision, prefix, fields } => {
+            plan.source = Source::Operator(Management { revision, prefix, influxdb: None });
+            let rule = client::folder::inhibition_from_fields(&id, &fields);
+            let rule = rule.map_err(|error| TaskError::Invalid(error.message))?;
+            plan.define_inhibition(inhibitions.get(&rule.id), rule, None).map(drop)
+        }
         ManagedChange::Delete(DefinitionKey { kind, id, topic }) => match kind {
             DefinitionKind::Task => plan.delete_task(&id),
             DefinitionKind::Template => plan.delete_template(&id),
+            DefinitionKind::Inhibition => {
+                inhibitions.get(&id).map_or(Ok(()), |old| plan.delete_inhibition(old))
+            }
             DefinitionKind::Handler => {
                 let name = HandlerName { topic: topic.into(), handler: id.into() };
                 let owner = handlers.get(&name).map(|old| &old.owner);

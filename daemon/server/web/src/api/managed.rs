@@ -28,6 +28,9 @@ struct Inventory {
     /// Always true. It tells this member from one that would drop the overrides of a task.
     #[serde(rename = "takes-overrides")]
     takes_overrides: bool,
+    /// Always true, for the same purpose.
+    #[serde(rename = "takes-inhibitions")]
+    takes_inhibitions: bool,
 }
 
 #[derive(Deserialize)]
@@ -45,9 +48,12 @@ struct FiringCounts {
 pub(super) async fn list(app: AppState, problems: Extension<Arc<Problems>>) -> ApiResult {
     let look = |member: &Member| (handlers(member), inline_handlers(member), count_firing(member));
     let (handlers, inline, firing) = app.member.look(look).await?;
+    let look = |member: &Member| member.inhibition_rules().rules().cloned().collect::<Vec<_>>();
+    let rules = app.member.look(look).await?;
     let mut managed = deploy::managed::states(&app.tasks);
     let sections = app.services.sections();
     managed.extend(handlers.iter().filter_map(|json| handler_state(json, &sections)));
+    managed.extend(rules.into_iter().filter_map(inhibition_state));
     let mut by_subject = BTreeMap::<String, Vec<Problem>>::new();
     // Problems with sections lag behind changes by up to a minute, so they are left out. The states
     // above were checked against the current sections.
@@ -61,7 +67,7 @@ pub(super) async fn list(app: AppState, problems: Extension<Arc<Problems>>) -> A
     for state in &mut managed {
         let DefinitionKey { kind, id, topic } = &state.key;
         let (subject, firing) = match kind {
-            DefinitionKind::Template => continue,
+            DefinitionKind::Template | DefinitionKind::Inhibition => continue,
             DefinitionKind::Task => (format!("task {id}"), firing.by_task.get(id)),
             DefinitionKind::Handler => {
                 (format!("handler {id} of topic {topic}"), firing.by_topic.get(topic))
@@ -77,8 +83,9 @@ pub(super) async fn list(app: AppState, problems: Extension<Arc<Problems>>) -> A
             state.error.clone_from(&problem.text);
         }
     }
-    let body = serde_json::to_vec(&Inventory { managed, takes_overrides: true })
-        .map_err(ApiError::failed)?;
+    let body =
+        serde_json::to_vec(&Inventory { managed, takes_overrides: true, takes_inhibitions: true })
+            .map_err(ApiError::failed)?;
     Ok(raw(StatusCode::OK, body))
 }
 
@@ -97,6 +104,13 @@ fn handler_state(json: &str, sections: &Sections) -> Option<ManagedState> {
         state.error = spec.redact(&finding.to_string());
     }
     Some(state)
+}
+
+/// Returns `None` for a rule that is not managed.
+fn inhibition_state(rule: notify::InhibitionRule) -> Option<ManagedState> {
+    let revision = rule.owner.management()?.revision.clone();
+    let key = DefinitionKey { kind: DefinitionKind::Inhibition, id: rule.id, topic: String::new() };
+    Some(ManagedState::new(key, revision))
 }
 
 /// Returns `None` for problems in spite of which a definition works, such as a gap.

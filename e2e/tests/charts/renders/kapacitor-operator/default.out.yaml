@@ -57,6 +57,15 @@ kind: CustomResourceDefinition
 metadata:
   annotations:
     helm.sh/resource-policy: keep
+  name: kapacitorinhibitions.kapacitor.dev
+spec: … # crds/
+---
+# Source: kapacitor-operator/templates/crds.yaml
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata:
+  annotations:
+    helm.sh/resource-policy: keep
   name: kapacitortasks.kapacitor.dev
 spec: … # crds/
 ---
@@ -92,10 +101,10 @@ rules:
     verbs: [patch]
   # Tasks, templates and handlers.
   - apiGroups: [kapacitor.dev]
-    resources: [kapacitortasks, kapacitortemplates, kapacitorhandlers]
+    resources: [kapacitortasks, kapacitortemplates, kapacitorhandlers, kapacitorinhibitions]
     verbs: [list, watch]
   - apiGroups: [kapacitor.dev]
-    resources: [kapacitortasks/status, kapacitortemplates/status, kapacitorhandlers/status]
+    resources: [kapacitortasks/status, kapacitortemplates/status, kapacitorhandlers/status, kapacitorinhibitions/status]
     verbs: [patch]
   # The labels that namespaceSelector matches.
   - apiGroups: [""]
@@ -154,7 +163,7 @@ rules:
     resources: [kapacitorclusters, kapacitorclusters/status, kapacitorclusters/scale]
     verbs: [get, list, watch]
   - apiGroups: [kapacitor.dev]
-    resources: [kapacitortasks, kapacitortemplates, kapacitorhandlers]
+    resources: [kapacitortasks, kapacitortemplates, kapacitorhandlers, kapacitorinhibitions]
     verbs: [get, list, watch]
 ---
 # Source: kapacitor-operator/templates/user-roles.yaml
@@ -193,7 +202,7 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
 rules:
   - apiGroups: [kapacitor.dev]
-    resources: [kapacitortasks, kapacitortemplates, kapacitorhandlers]
+    resources: [kapacitortasks, kapacitortemplates, kapacitorhandlers, kapacitorinhibitions]
     verbs: [get, list, watch, create, update, patch, delete, deletecollection]
 ---
 # Source: kapacitor-operator/templates/webhook.yaml
@@ -476,7 +485,7 @@ webhooks:
       - apiGroups: [kapacitor.dev]
         apiVersions: [v1alpha1]
         operations: [CREATE, UPDATE]
-        resources: [kapacitortasks, kapacitortemplates, kapacitorhandlers]
+        resources: [kapacitortasks, kapacitortemplates, kapacitorhandlers, kapacitorinhibitions]
 ---
 # Source: kapacitor-operator/templates/tests/leader.yaml
 # `helm test` checks that the CRD exists and that an operator holds the lease.

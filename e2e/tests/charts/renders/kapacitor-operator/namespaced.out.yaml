@@ -57,10 +57,10 @@ rules:
     verbs: [patch]
   # Tasks, templates and handlers.
   - apiGroups: [kapacitor.dev]
-    resources: [kapacitortasks, kapacitortemplates, kapacitorhandlers]
+    resources: [kapacitortasks, kapacitortemplates, kapacitorhandlers, kapacitorinhibitions]
     verbs: [list, watch]
   - apiGroups: [kapacitor.dev]
-    resources: [kapacitortasks/status, kapacitortemplates/status, kapacitorhandlers/status]
+    resources: [kapacitortasks/status, kapacitortemplates/status, kapacitorhandlers/status, kapacitorinhibitions/status]
     verbs: [patch]
   # A StatefulSet is deleted and recreated to expand volumes.
   - apiGroups: [apps]
@@ -120,10 +120,10 @@ rules:
     verbs: [patch]
   # Tasks, templates and handlers.
   - apiGroups: [kapacitor.dev]
-    resources: [kapacitortasks, kapacitortemplates, kapacitorhandlers]
+    resources: [kapacitortasks, kapacitortemplates, kapacitorhandlers, kapacitorinhibitions]
     verbs: [list, watch]
   - apiGroups: [kapacitor.dev]
-    resources: [kapacitortasks/status, kapacitortemplates/status, kapacitorhandlers/status]
+    resources: [kapacitortasks/status, kapacitortemplates/status, kapacitorhandlers/status, kapacitorinhibitions/status]
     verbs: [patch]
   # A StatefulSet is deleted and recreated to expand volumes.
   - apiGroups: [apps]

@@ -82,6 +82,13 @@ spec: … # crds/
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
+  name: kapacitorinhibitions.kapacitor.dev
+spec: … # crds/
+---
+# Source: kapacitor-operator/templates/crds.yaml
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata:
   name: kapacitortasks.kapacitor.dev
 spec: … # crds/
 ---
@@ -115,10 +122,10 @@ rules:
     verbs: [patch]
   # Tasks, templates and handlers.
   - apiGroups: [kapacitor.dev]
-    resources: [kapacitortasks, kapacitortemplates, kapacitorhandlers]
+    resources: [kapacitortasks, kapacitortemplates, kapacitorhandlers, kapacitorinhibitions]
     verbs: [list, watch]
   - apiGroups: [kapacitor.dev]
-    resources: [kapacitortasks/status, kapacitortemplates/status, kapacitorhandlers/status]
+    resources: [kapacitortasks/status, kapacitortemplates/status, kapacitorhandlers/status, kapacitorinhibitions/status]
     verbs: [patch]
   # The labels that namespaceSelector matches.
   - apiGroups: [""]
@@ -177,7 +184,7 @@ rules:
     resources: [kapacitorclusters, kapacitorclusters/status, kapacitorclusters/scale]
     verbs: [get, list, watch]
   - apiGroups: [kapacitor.dev]
-    resources: [kapacitortasks, kapacitortemplates, kapacitorhandlers]
+    resources: [kapacitortasks, kapacitortemplates, kapacitorhandlers, kapacitorinhibitions]
     verbs: [get, list, watch]
 ---
 # Source: kapacitor-operator/templates/user-roles.yaml
@@ -216,7 +223,7 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
 rules:
   - apiGroups: [kapacitor.dev]
-    resources: [kapacitortasks, kapacitortemplates, kapacitorhandlers]
+    resources: [kapacitortasks, kapacitortemplates, kapacitorhandlers, kapacitorinhibitions]
     verbs: [get, list, watch, create, update, patch, delete, deletecollection]
 ---
 # Source: kapacitor-operator/templates/webhook.yaml
@@ -509,7 +516,7 @@ webhooks:
       - apiGroups: [kapacitor.dev]
         apiVersions: [v1alpha1]
         operations: [CREATE, UPDATE]
-        resources: [kapacitortasks, kapacitortemplates, kapacitorhandlers]
+        resources: [kapacitortasks, kapacitortemplates, kapacitorhandlers, kapacitorinhibitions]
 ---
 # Source: kapacitor-operator/templates/tests/leader.yaml
 # `helm test` checks that the CRD exists and that an operator holds the lease.

@@ -335,10 +335,10 @@ rules:
     verbs: [patch]
   # Tasks, templates and handlers.
   - apiGroups: [kapacitor.dev]
-    resources: [kapacitortasks, kapacitortemplates, kapacitorhandlers]
+    resources: [kapacitortasks, kapacitortemplates, kapacitorhandlers, kapacitorinhibitions]
     verbs: [list, watch]
   - apiGroups: [kapacitor.dev]
-    resources: [kapacitortasks/status, kapacitortemplates/status, kapacitorhandlers/status]
+    resources: [kapacitortasks/status, kapacitortemplates/status, kapacitorhandlers/status, kapacitorinhibitions/status]
     verbs: [patch]
   # The labels that namespaceSelector matches.
   - apiGroups: [""]
@@ -403,7 +403,7 @@ rules:
     resources: [kapacitorclusters, kapacitorclusters/status, kapacitorclusters/scale]
     verbs: [get, list, watch]
   - apiGroups: [kapacitor.dev]
-    resources: [kapacitortasks, kapacitortemplates, kapacitorhandlers]
+    resources: [kapacitortasks, kapacitortemplates, kapacitorhandlers, kapacitorinhibitions]
     verbs: [get, list, watch]
 ---
 # Source: kapacitor-operator/templates/user-roles.yaml
@@ -442,7 +442,7 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
 rules:
   - apiGroups: [kapacitor.dev]
-    resources: [kapacitortasks, kapacitortemplates, kapacitorhandlers]
+    resources: [kapacitortasks, kapacitortemplates, kapacitorhandlers, kapacitorinhibitions]
     verbs: [get, list, watch, create, update, patch, delete, deletecollection]
 ---
 # Source: kapacitor-operator/templates/webhook.yaml
@@ -748,7 +748,7 @@ webhooks:
       - apiGroups: [kapacitor.dev]
         apiVersions: [v1alpha1]
         operations: [CREATE, UPDATE]
-        resources: [kapacitortasks, kapacitortemplates, kapacitorhandlers]
+        resources: [kapacitortasks, kapacitortemplates, kapacitorhandlers, kapacitorinhibitions]
 ---
 # Source: kapacitor-operator/templates/monitoring.yaml
 apiVersion: monitoring.coreos.com/v1

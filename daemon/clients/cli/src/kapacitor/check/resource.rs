@@ -10,7 +10,7 @@ use tick::Diagnostic;
 
 use super::{Checker, script};
 use crate::kapacitor::compile;
-use crate::kapacitor::manifest::{HANDLER, Resource, TASK};
+use crate::kapacitor::manifest::{HANDLER, INHIBITION, Resource, TASK};
 
 impl Checker {
     pub(super) fn check_resource(&mut self, resource: &Resource) -> Result<(), String> {
@@ -24,6 +24,11 @@ impl Checker {
             self.note_refused(&location, refused_action(&spec.kind, path));
             let advice = resource.check_new_handler(spec)?.and_then(|handler| handler.advice());
             self.notes.extend(advice.map(|advice| format!("{location}: {advice}")));
+            return Ok(());
+        }
+        if resource.kind() == INHIBITION {
+            self.notes
+                .extend(resource.inhibition()?.advice().map(|note| format!("{location}: {note}")));
             return Ok(());
         }
         if let Some(text) = resource.script() {

@@ -5,13 +5,14 @@ use std::sync::LazyLock;
 use client::yaml::{self, Limit};
 use serde_json::Value as Json;
 
-use super::{CLUSTER, GROUP, HANDLER, TASK, TEMPLATE, text};
+use super::{CLUSTER, GROUP, HANDLER, INHIBITION, TASK, TEMPLATE, text};
 
-static DEFINITIONS: LazyLock<[Json; 3]> = LazyLock::new(|| {
+static DEFINITIONS: LazyLock<[Json; 4]> = LazyLock::new(|| {
     let files = [
         include_str!("../../../../../../crds/kapacitortasks.yaml"),
         include_str!("../../../../../../crds/kapacitortemplates.yaml"),
         include_str!("../../../../../../crds/kapacitorhandlers.yaml"),
+        include_str!("../../../../../../crds/kapacitorinhibitions.yaml"),
     ];
     files.map(|file| yaml::parse(file, Limit::File).expect("generated files are valid"))
 });
@@ -54,7 +55,7 @@ pub(super) fn validate(resource: &Json) -> Result<(), Mistake> {
     let kind = text(&resource["kind"]);
     let Some(definition) = DEFINITIONS.iter().find(|crd| crd["spec"]["names"]["kind"] == kind)
     else {
-        let kinds = [TASK, TEMPLATE, HANDLER, CLUSTER];
+        let kinds = [TASK, TEMPLATE, HANDLER, INHIBITION, CLUSTER];
         let hint = model::nearest(kind, kinds.into_iter()).map_or_else(
             || format!("expected one of {}", kinds.join(", ")),
             |near| format!("did you mean {near}?"),
