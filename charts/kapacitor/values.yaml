@@ -86,7 +86,8 @@ library:
   rules: {}
 
 handler:
-  # Send alerts from the rule library, and the cluster's own problems, to a single URL.
+  # Send alerts from the rule library and from Prometheus, and the cluster's own problems, to a
+  # single URL.
   enabled: false
   # Handler kind: slack, post (JSON for any webhook), or any other kind with a url option, such as
   # discord.
@@ -98,6 +99,10 @@ handler:
   # Grouping and reminder settings.
   notify: {group-by: [alertname], repeat: 4h}
 
+# Inhibition rules by name, such as {node-down: {source: [alertname=NodeDown], target:
+# [severity=warning], equal: [node]}}. Each becomes a KapacitorInhibition.
+inhibitions: {}
+
 # Files to add to every member's load directory, by file name.
 load:
   # Task files: NAME.tick, or YAML that creates a task from a template.
@@ -106,6 +111,8 @@ load:
   templates: {}
   # Topic handler files: NAME.yaml.
   handlers: {}
+  # Inhibition rule files: NAME.yaml.
+  inhibitions: {}
   # Existing ConfigMaps to load, such as [{name: cpu-tasks, kind: tasks}].
   existing: []
 
@@ -241,7 +248,8 @@ prometheusRule:
   labels: {}
 
 dashboard:
-  # Create a ConfigMap with the cluster dashboard, for the Grafana sidecar to load.
+  # Create a ConfigMap with the dashboards for the members and for alerts, for the Grafana sidecar to
+  # load.
   enabled: false
   # Labels to add, so that the sidecar selects the ConfigMap.
   labels:

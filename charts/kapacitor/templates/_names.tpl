@@ -94,7 +94,7 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version }}
 {{- end }}
 {{- with concat $influxdbs $v.moreInfluxdbs }}{{ $_ := set $spec "influxdb" . }}{{ end }}
 {{- $load := list }}
-{{- range $kind := list "templates" "tasks" "handlers" }}
+{{- range $kind := list "templates" "tasks" "handlers" "inhibitions" }}
 {{- if get $v.load $kind }}
 {{- $load = append $load (dict "configMapRef" (dict "name" (printf "%s-%s" $name $kind)) "kind" $kind) }}
 {{- end }}

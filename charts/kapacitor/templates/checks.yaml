@@ -14,7 +14,7 @@
 {{- if not (regexMatch "^[-._a-zA-Z0-9]+$" $v.influxdb.name) }}
 {{- fail "influxdb.name must contain only letters, digits, '-', '_' and '.'" }}
 {{- end }}
-{{- range $kind := list "templates" "tasks" "handlers" }}
+{{- range $kind := list "templates" "tasks" "handlers" "inhibitions" }}
 {{- range $file, $_ := get $v.load $kind | default dict }}
 {{- if not (regexMatch "^[-._a-zA-Z0-9]+$" $file) }}
 {{- fail (printf "load.%s: %q must be a file name without a directory, and contain only letters, digits, '-', '_' and '.'" $kind $file) }}

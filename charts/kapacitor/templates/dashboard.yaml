@@ -12,4 +12,6 @@ metadata:
 data:
   kapacitor-cluster.json: |
     {{- .Files.Get "files/dashboard.json" | nindent 4 }}
+  kapacitor-alerts.json: |
+    {{- .Files.Get "files/alerts-dashboard.json" | nindent 4 }}
 {{- end }}

@@ -1,4 +1,4 @@
-{{- range $kind := list "templates" "tasks" "handlers" }}
+{{- range $kind := list "templates" "tasks" "handlers" "inhibitions" }}
 {{- with get $.Values.load $kind }}
 ---
 apiVersion: v1

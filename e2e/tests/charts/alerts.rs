@@ -73,13 +73,17 @@ fn each_alert_has_a_page() {
     }
 }
 
-/// The queries of a chart's dashboard.
+/// The queries of a chart's dashboards.
 fn queries(chart: &str) -> Vec<String> {
-    let dashboard: serde_json::Value =
-        serde_json::from_str(&read(&format!("charts/{chart}/files/dashboard.json"))).expect("JSON");
-    let panels = dashboard["panels"].as_array().expect("panels");
-    panels
+    let files = std::fs::read_dir(root().join(format!("charts/{chart}/files"))).expect("readable");
+    let dashboards: Vec<serde_json::Value> = files
+        .map(|file| file.expect("readable").path())
+        .filter(|path| path.to_string_lossy().ends_with("dashboard.json"))
+        .map(|path| serde_json::from_slice(&std::fs::read(path).expect("readable")).expect("JSON"))
+        .collect();
+    dashboards
         .iter()
+        .flat_map(|dashboard| dashboard["panels"].as_array().expect("panels"))
         .flat_map(|panel| panel["targets"].as_array().expect("targets"))
         .map(|target| target["expr"].as_str().expect("a query").to_owned())
         .collect()

@@ -11,6 +11,7 @@ mod last_copy;
 mod lifecycle;
 mod logins;
 pub(crate) mod maintenance;
+mod replace_alertmanager;
 mod rollouts;
 mod rule_resources;
 mod scale;

@@ -50,6 +50,22 @@ data:
   pager.yaml: |
     {topic: cpu, id: pager, kind: post, options: {url: "http://pager/"}}
 ---
+# Source: kapacitor/templates/load.yaml
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: demo-inhibitions
+  namespace: ns
+  labels:
+    app.kubernetes.io/name: kapacitor-cluster
+    app.kubernetes.io/instance: demo
+    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: kapacitor-0.1.0
+data:
+  outage.yaml: |
+    {source: [alertname=host-down], target: [alertname=cpu], equal: [host]}
+---
 # Source: kapacitor/templates/cluster.yaml
 apiVersion: kapacitor.dev/v1alpha1
 kind: KapacitorCluster
@@ -73,6 +89,9 @@ spec:
   - configMapRef:
       name: demo-handlers
     kind: handlers
+  - configMapRef:
+      name: demo-inhibitions
+    kind: inhibitions
   - configMapRef:
       name: more-tasks
     kind: tasks

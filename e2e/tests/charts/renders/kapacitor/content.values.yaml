@@ -11,5 +11,8 @@ load:
   handlers:
     pager.yaml: |
       {topic: cpu, id: pager, kind: post, options: {url: "http://pager/"}}
+  inhibitions:
+    outage.yaml: |
+      {source: [alertname=host-down], target: [alertname=cpu], equal: [host]}
   existing:
     - {name: more-tasks, kind: tasks}

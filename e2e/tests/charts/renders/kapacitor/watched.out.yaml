@@ -795,6 +795,598 @@ data:
       }
      ]
     }
+    
+  kapacitor-alerts.json: |
+    {
+     "title": "Kapacitor alerts",
+     "uid": "kapacitor-alerts",
+     "tags": [
+      "kapacitor"
+     ],
+     "schemaVersion": 39,
+     "version": 1,
+     "editable": true,
+     "refresh": "30s",
+     "time": {
+      "from": "now-6h",
+      "to": "now"
+     },
+     "templating": {
+      "list": [
+       {
+        "name": "datasource",
+        "type": "datasource",
+        "query": "prometheus"
+       },
+       {
+        "name": "namespace",
+        "type": "query",
+        "datasource": {
+         "type": "prometheus",
+         "uid": "${datasource}"
+        },
+        "query": "label_values(kapacitor_build_info, namespace)",
+        "refresh": 2,
+        "multi": true,
+        "includeAll": true,
+        "current": {
+         "text": "All",
+         "value": "$__all"
+        }
+       },
+       {
+        "name": "job",
+        "type": "query",
+        "datasource": {
+         "type": "prometheus",
+         "uid": "${datasource}"
+        },
+        "query": "label_values(kapacitor_build_info{namespace=~\"$namespace\"}, job)",
+        "refresh": 2,
+        "multi": true,
+        "includeAll": true,
+        "current": {
+         "text": "All",
+         "value": "$__all"
+        }
+       },
+       {
+        "name": "task",
+        "type": "query",
+        "datasource": {
+         "type": "prometheus",
+         "uid": "${datasource}"
+        },
+        "query": "label_values(kapacitor_alerts{namespace=~\"$namespace\",job=~\"$job\"}, task)",
+        "refresh": 2,
+        "multi": true,
+        "includeAll": true,
+        "current": {
+         "text": "All",
+         "value": "$__all"
+        },
+        "allValue": ".*"
+       }
+      ]
+     },
+     "panels": [
+      {
+       "id": 1,
+       "title": "Critical",
+       "description": "Critical alerts that are neither silenced nor inhibited.",
+       "type": "stat",
+       "datasource": {
+        "type": "prometheus",
+        "uid": "${datasource}"
+       },
+       "gridPos": {
+        "h": 4,
+        "w": 4,
+        "x": 0,
+        "y": 0
+       },
+       "fieldConfig": {
+        "defaults": {
+         "unit": "short",
+         "decimals": 0,
+         "min": 0,
+         "thresholds": {
+          "mode": "absolute",
+          "steps": [
+           {
+            "color": "text",
+            "value": null
+           },
+           {
+            "color": "red",
+            "value": 1
+           }
+          ]
+         }
+        },
+        "overrides": []
+       },
+       "targets": [
+        {
+         "expr": "sum(max by (namespace, job, task, level, state) (kapacitor_alerts{namespace=~\"$namespace\",job=~\"$job\",task=~\"$task\",state=~\"firing|acknowledged\",level=\"CRITICAL\"})) or 0 * count(kapacitor_build_info{namespace=~\"$namespace\",job=~\"$job\"})",
+         "legendFormat": "critical",
+         "refId": "A",
+         "instant": true
+        }
+       ]
+      },
+      {
+       "id": 2,
+       "title": "Warning",
+       "description": "Warnings that are neither silenced nor inhibited.",
+       "type": "stat",
+       "datasource": {
+        "type": "prometheus",
+        "uid": "${datasource}"
+       },
+       "gridPos": {
+        "h": 4,
+        "w": 4,
+        "x": 4,
+        "y": 0
+       },
+       "fieldConfig": {
+        "defaults": {
+         "unit": "short",
+         "decimals": 0,
+         "min": 0,
+         "thresholds": {
+          "mode": "absolute",
+          "steps": [
+           {
+            "color": "text",
+            "value": null
+           },
+           {
+            "color": "orange",
+            "value": 1
+           }
+          ]
+         }
+        },
+        "overrides": []
+       },
+       "targets": [
+        {
+         "expr": "sum(max by (namespace, job, task, level, state) (kapacitor_alerts{namespace=~\"$namespace\",job=~\"$job\",task=~\"$task\",state=~\"firing|acknowledged\",level=\"WARNING\"})) or 0 * count(kapacitor_build_info{namespace=~\"$namespace\",job=~\"$job\"})",
+         "legendFormat": "warning",
+         "refId": "A",
+         "instant": true
+        }
+       ]
+      },
+      {
+       "id": 3,
+       "title": "Acknowledged",
+       "description": "Firing alerts that someone has acknowledged.",
+       "type": "stat",
+       "datasource": {
+        "type": "prometheus",
+        "uid": "${datasource}"
+       },
+       "gridPos": {
+        "h": 4,
+        "w": 4,
+        "x": 8,
+        "y": 0
+       },
+       "fieldConfig": {
+        "defaults": {
+         "unit": "short",
+         "decimals": 0,
+         "min": 0,
+         "thresholds": {
+          "mode": "absolute",
+          "steps": [
+           {
+            "color": "text",
+            "value": null
+           },
+           {
+            "color": "blue",
+            "value": 1
+           }
+          ]
+         }
+        },
+        "overrides": []
+       },
+       "targets": [
+        {
+         "expr": "sum(max by (namespace, job, task, level, state) (kapacitor_alerts{namespace=~\"$namespace\",job=~\"$job\",task=~\"$task\",state=\"acknowledged\"})) or 0 * count(kapacitor_build_info{namespace=~\"$namespace\",job=~\"$job\"})",
+         "legendFormat": "acknowledged",
+         "refId": "A",
+         "instant": true
+        }
+       ]
+      },
+      {
+       "id": 4,
+       "title": "Pending",
+       "description": "Alerts whose condition is true, but not yet for long enough.",
+       "type": "stat",
+       "datasource": {
+        "type": "prometheus",
+        "uid": "${datasource}"
+       },
+       "gridPos": {
+        "h": 4,
+        "w": 4,
+        "x": 12,
+        "y": 0
+       },
+       "fieldConfig": {
+        "defaults": {
+         "unit": "short",
+         "decimals": 0,
+         "min": 0,
+         "thresholds": {
+          "mode": "absolute",
+          "steps": [
+           {
+            "color": "text",
+            "value": null
+           },
+           {
+            "color": "yellow",
+            "value": 1
+           }
+          ]
+         }
+        },
+        "overrides": []
+       },
+       "targets": [
+        {
+         "expr": "sum(max by (namespace, job, task, level, state) (kapacitor_alerts{namespace=~\"$namespace\",job=~\"$job\",task=~\"$task\",state=\"pending\"})) or 0 * count(kapacitor_build_info{namespace=~\"$namespace\",job=~\"$job\"})",
+         "legendFormat": "pending",
+         "refId": "A",
+         "instant": true
+        }
+       ]
+      },
+      {
+       "id": 5,
+       "title": "Silenced",
+       "description": "Firing alerts that a silence mutes.",
+       "type": "stat",
+       "datasource": {
+        "type": "prometheus",
+        "uid": "${datasource}"
+       },
+       "gridPos": {
+        "h": 4,
+        "w": 4,
+        "x": 16,
+        "y": 0
+       },
+       "fieldConfig": {
+        "defaults": {
+         "unit": "short",
+         "decimals": 0,
+         "min": 0,
+         "thresholds": {
+          "mode": "absolute",
+          "steps": [
+           {
+            "color": "text",
+            "value": null
+           },
+           {
+            "color": "blue",
+            "value": 1
+           }
+          ]
+         }
+        },
+        "overrides": []
+       },
+       "targets": [
+        {
+         "expr": "sum(max by (namespace, job, task, level, state) (kapacitor_alerts{namespace=~\"$namespace\",job=~\"$job\",task=~\"$task\",state=\"silenced\"})) or 0 * count(kapacitor_build_info{namespace=~\"$namespace\",job=~\"$job\"})",
+         "legendFormat": "silenced",
+         "refId": "A",
+         "instant": true
+        }
+       ]
+      },
+      {
+       "id": 6,
+       "title": "Inhibited",
+       "description": "Alerts that another alert holds back.",
+       "type": "stat",
+       "datasource": {
+        "type": "prometheus",
+        "uid": "${datasource}"
+       },
+       "gridPos": {
+        "h": 4,
+        "w": 4,
+        "x": 20,
+        "y": 0
+       },
+       "fieldConfig": {
+        "defaults": {
+         "unit": "short",
+         "decimals": 0,
+         "min": 0,
+         "thresholds": {
+          "mode": "absolute",
+          "steps": [
+           {
+            "color": "text",
+            "value": null
+           },
+           {
+            "color": "blue",
+            "value": 1
+           }
+          ]
+         }
+        },
+        "overrides": []
+       },
+       "targets": [
+        {
+         "expr": "sum(max by (namespace, job, task, level, state) (kapacitor_alerts{namespace=~\"$namespace\",job=~\"$job\",task=~\"$task\",state=\"inhibited\"})) or 0 * count(kapacitor_build_info{namespace=~\"$namespace\",job=~\"$job\"})",
+         "legendFormat": "inhibited",
+         "refId": "A",
+         "instant": true
+        }
+       ]
+      },
+      {
+       "id": 7,
+       "title": "Active alerts by level",
+       "description": "Firing and acknowledged alerts. Every member reports the same alerts, so the queries take the maximum over members.",
+       "type": "timeseries",
+       "datasource": {
+        "type": "prometheus",
+        "uid": "${datasource}"
+       },
+       "gridPos": {
+        "h": 8,
+        "w": 12,
+        "x": 0,
+        "y": 4
+       },
+       "fieldConfig": {
+        "defaults": {
+         "unit": "short",
+         "decimals": 0,
+         "min": 0
+        },
+        "overrides": [
+         {
+          "matcher": {
+           "id": "byName",
+           "options": "CRITICAL"
+          },
+          "properties": [
+           {
+            "id": "color",
+            "value": {
+             "mode": "fixed",
+             "fixedColor": "red"
+            }
+           }
+          ]
+         },
+         {
+          "matcher": {
+           "id": "byName",
+           "options": "WARNING"
+          },
+          "properties": [
+           {
+            "id": "color",
+            "value": {
+             "mode": "fixed",
+             "fixedColor": "orange"
+            }
+           }
+          ]
+         },
+         {
+          "matcher": {
+           "id": "byName",
+           "options": "INFO"
+          },
+          "properties": [
+           {
+            "id": "color",
+            "value": {
+             "mode": "fixed",
+             "fixedColor": "blue"
+            }
+           }
+          ]
+         }
+        ]
+       },
+       "targets": [
+        {
+         "expr": "sum by (level) (max by (namespace, job, task, level, state) (kapacitor_alerts{namespace=~\"$namespace\",job=~\"$job\",task=~\"$task\",state=~\"firing|acknowledged\"}))",
+         "legendFormat": "{{level}}",
+         "refId": "A"
+        }
+       ]
+      },
+      {
+       "id": 8,
+       "title": "Alerts by state",
+       "description": "Each alert counts in one state.",
+       "type": "timeseries",
+       "datasource": {
+        "type": "prometheus",
+        "uid": "${datasource}"
+       },
+       "gridPos": {
+        "h": 8,
+        "w": 12,
+        "x": 12,
+        "y": 4
+       },
+       "fieldConfig": {
+        "defaults": {
+         "unit": "short",
+         "decimals": 0,
+         "min": 0
+        },
+        "overrides": []
+       },
+       "targets": [
+        {
+         "expr": "sum by (state) (max by (namespace, job, task, level, state) (kapacitor_alerts{namespace=~\"$namespace\",job=~\"$job\",task=~\"$task\"}))",
+         "legendFormat": "{{state}}",
+         "refId": "A"
+        }
+       ]
+      },
+      {
+       "id": 9,
+       "title": "Tasks with the most active alerts",
+       "description": "For a received alert, the task is its alertname.",
+       "type": "timeseries",
+       "datasource": {
+        "type": "prometheus",
+        "uid": "${datasource}"
+       },
+       "gridPos": {
+        "h": 9,
+        "w": 12,
+        "x": 0,
+        "y": 12
+       },
+       "fieldConfig": {
+        "defaults": {
+         "unit": "short",
+         "decimals": 0,
+         "min": 0
+        },
+        "overrides": []
+       },
+       "targets": [
+        {
+         "expr": "topk(10, sum by (task) (max by (namespace, job, task, level, state) (kapacitor_alerts{namespace=~\"$namespace\",job=~\"$job\",task=~\"$task\",state=~\"firing|acknowledged\"})))",
+         "legendFormat": "{{task}}",
+         "refId": "A"
+        }
+       ]
+      },
+      {
+       "id": 10,
+       "title": "Current alerts",
+       "description": "The number of alerts by task, level and state.",
+       "type": "table",
+       "datasource": {
+        "type": "prometheus",
+        "uid": "${datasource}"
+       },
+       "gridPos": {
+        "h": 9,
+        "w": 12,
+        "x": 12,
+        "y": 12
+       },
+       "fieldConfig": {
+        "defaults": {
+         "unit": "short",
+         "decimals": 0,
+         "min": 0
+        },
+        "overrides": []
+       },
+       "targets": [
+        {
+         "expr": "sort_desc(sum by (task, level, state) (max by (namespace, job, task, level, state) (kapacitor_alerts{namespace=~\"$namespace\",job=~\"$job\",task=~\"$task\"})))",
+         "legendFormat": "",
+         "refId": "A",
+         "instant": true,
+         "format": "table"
+        }
+       ],
+       "transformations": [
+        {
+         "id": "organize",
+         "options": {
+          "excludeByName": {
+           "Time": true
+          },
+          "renameByName": {
+           "Value": "alerts"
+          }
+         }
+        }
+       ]
+      },
+      {
+       "id": 11,
+       "title": "Notifications sent per minute",
+       "description": "Deliveries that a receiver accepted.",
+       "type": "timeseries",
+       "datasource": {
+        "type": "prometheus",
+        "uid": "${datasource}"
+       },
+       "gridPos": {
+        "h": 8,
+        "w": 12,
+        "x": 0,
+        "y": 21
+       },
+       "fieldConfig": {
+        "defaults": {
+         "unit": "short",
+         "min": 0
+        },
+        "overrides": []
+       },
+       "targets": [
+        {
+         "expr": "60 * sum by (topic, handler) (rate(kapacitor_alert_deliveries_total{namespace=~\"$namespace\",job=~\"$job\",outcome=\"delivered\"}[$__rate_interval]))",
+         "legendFormat": "{{topic}}/{{handler}}",
+         "refId": "A"
+        }
+       ]
+      },
+      {
+       "id": 12,
+       "title": "Notifications failed per minute",
+       "description": "Deliveries that a receiver refused, or that were given up.",
+       "type": "timeseries",
+       "datasource": {
+        "type": "prometheus",
+        "uid": "${datasource}"
+       },
+       "gridPos": {
+        "h": 8,
+        "w": 12,
+        "x": 12,
+        "y": 21
+       },
+       "fieldConfig": {
+        "defaults": {
+         "unit": "short",
+         "min": 0
+        },
+        "overrides": []
+       },
+       "targets": [
+        {
+         "expr": "60 * sum by (topic, handler) (rate(kapacitor_alert_deliveries_total{namespace=~\"$namespace\",job=~\"$job\",outcome=~\"refused|given-up\"}[$__rate_interval]))",
+         "legendFormat": "{{topic}}/{{handler}}",
+         "refId": "A"
+        }
+       ]
+      }
+     ]
+    }
 ---
 # Source: kapacitor/templates/cluster.yaml
 apiVersion: kapacitor.dev/v1alpha1

@@ -1,0 +1,1 @@
+../../../../../charts/kapacitor/replace-alertmanager.yaml
