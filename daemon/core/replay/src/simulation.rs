@@ -11,7 +11,7 @@ use engine::{
 };
 use model::line_protocol::{Interner, Precision, parse};
 use model::{Duration, Fields, Group, Point, Str, Time};
-use notify::Silence;
+use notify::{InhibitionRule, Silence};
 
 use crate::{Executor, Notification, Player, Receiver, Receivers, Timeline};
 
@@ -97,6 +97,21 @@ impl Simulation {
 
     pub fn add_silence(&mut self, silence: Silence) {
         self.executor.receivers.add_silence(silence);
+    }
+
+    pub fn add_inhibition_rule(&mut self, rule: InhibitionRule) {
+        self.executor.receivers.add_inhibition_rule(rule);
+    }
+
+    /// Advances to a time, and raises an event that doesn't come from the script.
+    ///
+    /// # Errors
+    /// As [`Self::pass`].
+    pub fn receive(&mut self, at: Time, event: Event) -> Result<(), String> {
+        self.pass(at)?;
+        let told = self.executor.receivers.raise(at, event);
+        self.executor.record_deliveries(told);
+        Ok(())
     }
 
     /// Advances the time to `to`, or until a query needs a result.

@@ -45,7 +45,7 @@ pub(crate) const LIST: Command = Command {
 pub(crate) const DELETE: Command = Command {
     name: "delete alerts",
     arguments: MATCHERS_OR_IDS,
-    about: "Ends alerts that won't recover on their own, along with any alerts they inhibit.\n\
+    about: "Ends alerts that won't recover on their own, and the alerts that they .inhibit().\n\
             Handlers receive a recovery, and a deadman stops tracking the host.\n\
             Example: kapacitor delete alerts -tag host=web7",
     flags: &[TOPIC, TASK, ALERT, TAG, LEVEL],

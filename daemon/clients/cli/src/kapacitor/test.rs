@@ -10,6 +10,7 @@ mod input_points;
 mod junit;
 mod point_line;
 mod query_answers;
+mod received;
 mod results;
 mod run_one;
 mod script;

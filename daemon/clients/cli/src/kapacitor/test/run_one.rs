@@ -3,10 +3,10 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use alert::HandlerSpec;
+use alert::{Event, HandlerSpec};
 use model::line_protocol::Interner;
 use model::{Dbrp, Duration, Point, Str, Time, nearest};
-use notify::Silence;
+use notify::{InhibitionRule, Silence};
 use replay::{LogLine, Simulation};
 
 use super::compare::{self, TimelineRow};
@@ -14,13 +14,37 @@ use super::data_reached::{self, InputSummary};
 use super::input_points;
 use super::point_line::Line;
 use super::query_answers::Answers;
+use super::received::Schedule;
 use super::script::Script;
-use super::suite::{Named, Suite, Test};
+use super::suite::{Alert, Named, Suite, Test};
 use super::timing::When;
 use crate::kapacitor::dbrp;
 
 /// A Monday at midnight, so that the start is a multiple of weeks, days and hours.
 const START: &str = "2024-01-01T00:00:00Z";
+
+/// The definitions that decide where the alerts of all tests in a file go.
+pub(super) struct Routing {
+    pub(super) handlers: Vec<HandlerSpec>,
+    pub(super) silences: Vec<Silence>,
+    pub(super) inhibitions: Vec<InhibitionRule>,
+}
+
+impl Routing {
+    /// Adds what holds alerts back: its own silences and rules, and the silences of the test.
+    fn mute(&self, simulation: &mut Simulation, test: &Test, start: Time) -> Result<(), String> {
+        for silence in &self.silences {
+            simulation.add_silence(Silence { begin: silence.begin.max(start), ..silence.clone() });
+        }
+        for (number, planned) in (1..).zip(&test.silences) {
+            simulation.add_silence(planned.to_silence(number, start)?);
+        }
+        for rule in &self.inhibitions {
+            simulation.add_inhibition_rule(rule.clone());
+        }
+        Ok(())
+    }
+}
 
 /// The result of a test that ran.
 #[derive(Debug, Default)]
@@ -45,8 +69,7 @@ pub(super) fn check(
     suite: &Suite,
     test: &Test,
     script: &Script,
-    handlers: &[HandlerSpec],
-    silences: &[Silence],
+    routing: &Routing,
     folder: &Path,
 ) -> Result<Verdict, String> {
     if test.is_empty() {
@@ -80,31 +103,27 @@ pub(super) fn check(
     let written = test.written.iter().flat_map(|written| &written.0).flat_map(|(_, lines)| lines);
     length = written.map(|line| last(line.when)).fold(length, Duration::max);
     length = test.acknowledge.iter().map(|ack| ack.at).fold(length, Duration::max);
+    let received = Schedule::new(&test.received, start)?;
+    length = received.events.iter().map(|(at, _)| *at).fold(length, Duration::max);
     let checks = checks(test, script, start, &mut length)?;
 
     let sideloads = Arc::new(suite.sideload.with(&test.sideload));
-    let (player, receivers) = script.start(handlers, sideloads, start)?;
+    let (player, receivers) = script.start(&routing.handlers, sideloads, start)?;
     let answers = Box::new(move |statement: &str| answers.to(statement));
     let mut simulation = Simulation::new(player, receivers, Some(answers));
     simulation.preview(&input);
     let points = input_points::merge_parts(&points, &mut simulation);
-    for silence in silences {
-        simulation.add_silence(Silence { begin: silence.begin.max(start), ..silence.clone() });
-    }
-    for (number, planned) in (1..).zip(&test.silences) {
-        simulation.add_silence(planned.to_silence(number, start)?);
-    }
+    routing.mute(&mut simulation, test, start)?;
     let mut rows = Vec::new();
     let mut points = points.iter().peekable();
-    let acknowledgements = test.acknowledge.iter().map(|ack| (ack.at, Step::Acknowledge(&ack.id)));
-    let mut steps: Vec<_> =
-        checks.iter().map(|check| (check.at, Step::Check(check))).chain(acknowledgements).collect();
-    steps.sort_by_key(|(at, _)| *at);
-    for (at, step) in steps {
-        while let Some(arrival) = points.next_if(|arrival| arrival.at <= start.plus(at)) {
+    for (at, step) in steps(test, &received, &checks) {
+        // A received alert can inhibit those that points of the same time raise.
+        let last = start.plus(at).minus(Duration(matches!(step, Step::Receive(_)).into()));
+        while let Some(arrival) = points.next_if(|arrival| arrival.at <= last) {
             simulation.point(arrival.at, &arrival.point)?;
         }
         match step {
+            Step::Receive(event) => simulation.receive(start.plus(at), event.clone())?,
             Step::Acknowledge(id) => simulation.acknowledge(start.plus(at), id)?,
             Step::Check(check) => {
                 simulation.pass(start.plus(at))?;
@@ -117,7 +136,12 @@ pub(super) fn check(
     simulation.pass(start.plus(length))?;
     let (observed, stats) = simulation.end();
 
-    rows.extend(compare::alerts(&test.alerts, &observed.alerts));
+    let with_full_id = |alert: &Alert| Alert {
+        id: alert.id.as_deref().map(|id| received.full_id(id).to_owned()),
+        ..alert.clone()
+    };
+    let expected: Vec<_> = test.alerts.iter().map(with_full_id).collect();
+    rows.extend(compare::alerts(&expected, &observed.alerts));
     if let Some(written) = &test.written {
         rows.extend(compare_written(written, script, &observed.written, start)?);
     }
@@ -137,8 +161,25 @@ fn place_of(name: Option<&str>, script: &Script) -> Result<Dbrp, String> {
 
 /// Something that a test does between its points.
 enum Step<'a> {
+    Receive(&'a Event),
     Acknowledge(&'a str),
     Check(&'a HttpOutCheck),
+}
+
+/// All steps, in order of time.
+fn steps<'a>(
+    test: &'a Test,
+    received: &'a Schedule,
+    checks: &'a [HttpOutCheck],
+) -> Vec<(Duration, Step<'a>)> {
+    let mut steps = Vec::new();
+    steps.extend(received.events.iter().map(|(at, event)| (*at, Step::Receive(event))));
+    steps.extend(checks.iter().map(|check| (check.at, Step::Check(check))));
+    let acknowledgements = test.acknowledge.iter();
+    steps
+        .extend(acknowledgements.map(|ack| (ack.at, Step::Acknowledge(received.full_id(&ack.id)))));
+    steps.sort_by_key(|(at, _)| *at);
+    steps
 }
 
 /// The expected content of an `httpOut` at one time.

@@ -3,6 +3,7 @@
 use alert::Level;
 use serde_json::{Value as Json, json};
 
+use super::received::Received;
 use super::suite::{Alert, File, PlannedSilence, Suite, Test};
 use crate::schemas::{
     Key, any_case, compare, duration, field_names, list, map, object, or_null, overrides, string,
@@ -57,6 +58,12 @@ fn suite() -> Json {
             "Silence files, or directories of such files, such as `[../silences]`. They apply to \
              every test.",
         ),
+        Key::nullable(
+            "inhibitions",
+            list(scalar()),
+            "Files that define inhibition rules, or directories of such files, such as \
+             `[../inhibitions]`.",
+        ),
         Key::new(
             "start",
             string(),
@@ -66,7 +73,8 @@ fn suite() -> Json {
     ];
     let mut schema = object(&field_names::<Suite>(), keys);
     schema["required"] = json!(["tests"]);
-    schema["anyOf"] = json!([{"required": ["script"]}, {"required": ["task"]}]);
+    schema["anyOf"] =
+        json!([{"required": ["script"]}, {"required": ["task"]}, {"required": ["handlers"]}]);
     schema
 }
 
@@ -88,6 +96,7 @@ fn test() -> Json {
             "The rows returned to a batch task's queries. If two queries read the same \
              measurement, group the rows by a substring of each query.",
         ),
+        Key::nullable("received", list(received()), "Alerts that arrive from Prometheus."),
         Key::new(
             "until",
             duration(),
@@ -119,6 +128,23 @@ fn test() -> Json {
     ];
     let mut schema = object(&field_names::<Test>(), keys);
     schema["required"] = json!(["name"]);
+    schema
+}
+
+fn received() -> Json {
+    let keys = vec![
+        Key::new(
+            "labels",
+            map(scalar()),
+            "The labels, such as `{alertname: NodeDown, job: node}`.",
+        ),
+        Key::nullable("annotations", map(scalar()), "The annotations. `summary` is the message."),
+        Key::nullable("topic", scalar(), "The topic that it is sent to. Defaults to `alerts`."),
+        Key::new("from", duration(), "When the alert fires. Defaults to the start of the test."),
+        Key::new("for", duration(), "How long it fires. By default, until the test ends."),
+    ];
+    let mut schema = object(&field_names::<Received>(), keys);
+    schema["required"] = json!(["labels"]);
     schema
 }
 

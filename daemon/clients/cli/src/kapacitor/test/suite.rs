@@ -18,6 +18,7 @@ use serde::de::{self, MapAccess, SeqAccess, Visitor};
 use serde::{Deserialize, Deserializer};
 
 use super::point_line::Line;
+use super::received::Received;
 use super::sideload::SideloadFiles;
 use super::subject::Origin;
 use super::timing::{self, When};
@@ -50,6 +51,9 @@ pub(super) struct Suite {
     /// Files that define silences, or folders of them. They apply to every test.
     #[serde(default)]
     pub(super) silences: Vec<PathBuf>,
+    /// Files that define inhibition rules, or folders of them.
+    #[serde(default)]
+    pub(super) inhibitions: Vec<PathBuf>,
     /// The time at which each test begins.
     #[serde(default, deserialize_with = "read_time")]
     pub(super) start: Option<Time>,
@@ -76,6 +80,9 @@ pub(super) struct Test {
     /// Query results for a batch task, keyed by a part of the statement.
     #[serde(default)]
     pub(super) answers: Named<Source>,
+    /// Alerts from another sender, such as Prometheus.
+    #[serde(default)]
+    pub(super) received: Vec<Received>,
     /// The minimum length of the test.
     #[serde(default, deserialize_with = "read_duration")]
     pub(super) until: Option<Duration>,
@@ -233,18 +240,19 @@ impl Suite {
             let text = "the file has no tests: add one, or delete the file".to_owned();
             return Err(FileError { line, text });
         }
-        if suite.script.is_none() && suite.task.is_none() {
+        let needs_rule = |test: &Test| test.received.is_empty() || !test.points.0.is_empty();
+        if suite.origin().is_none() && suite.tests.iter().any(needs_rule) {
             let text = "missing key `script` or `task`".to_owned();
             return Err(FileError { line: Some(1), text });
         }
         find_lost_target(text).map_or(Ok(suite), Err)
     }
 
-    /// Where the rule under test comes from.
-    pub(super) fn origin(&self) -> Origin<'_> {
+    /// Where the rule under test comes from. Tests of received alerts need none.
+    pub(super) fn origin(&self) -> Option<Origin<'_>> {
         match &self.script {
-            Some(path) => Origin::File(path),
-            None => Origin::from_name(self.task.as_deref().unwrap_or_default()),
+            Some(path) => Some(Origin::File(path)),
+            None => self.task.as_deref().map(Origin::from_name),
         }
     }
 }
@@ -254,6 +262,7 @@ impl Test {
     pub(super) fn is_empty(&self) -> bool {
         let mut data = self.points.0.iter().chain(&self.answers.0);
         data.all(|(_, sources)| sources.is_empty())
+            && self.received.is_empty()
             && self.until.is_none()
             && self.alerts.is_empty()
             && self.written.is_none()
@@ -348,7 +357,9 @@ fn explain(error: &SyntaxError) -> FileError {
     FileError { line: Some(at.line), text }
 }
 
-fn read_duration<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Duration>, D::Error> {
+pub(super) fn read_duration<'de, D: Deserializer<'de>>(
+    deserializer: D,
+) -> Result<Option<Duration>, D::Error> {
     let wrong =
         |text: &str| format!("invalid duration {text:?}: expected a value such as 10s or 1h30m");
     let read = |text: &str| timing::duration(text).ok_or_else(|| wrong(text));

@@ -6,15 +6,18 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use alert::HandlerSpec;
-use client::folder::{HANDLERS, SILENCES, is_test, parse_silence, takes, walk};
+use client::apply::Rule;
+use client::definition::InvalidDefinition;
+use client::folder::{
+    HANDLERS, INHIBITIONS, SILENCES, is_test, parse_inhibition, parse_silence, takes, walk,
+};
 use client::overrides::Override;
 use client::yaml::{self, Limit};
 use client::{document, text_file};
 use notify::Silence;
 
 use super::results::Outcome;
-use super::run_one::check;
+use super::run_one::{Routing, check};
 use super::script::Script;
 use super::subject::{Origin, Subject};
 use super::suite::{FileError, Suite, Test, Vars};
@@ -34,12 +37,14 @@ pub(super) struct Suites {
     folders: Vec<PathBuf>,
 }
 
-/// A parsed test file with its handlers and silences.
+/// The script of a test file that has only received alerts.
+const IDLE_SCRIPT: &str = "stream|from()";
+
+/// A parsed test file with the definitions that it names.
 struct Opened {
     text: String,
     suite: Suite,
-    handlers: Vec<HandlerSpec>,
-    silences: Vec<Silence>,
+    routing: Routing,
 }
 
 /// Returns the files among `paths`, and the test files inside the folders.
@@ -69,7 +74,8 @@ pub(super) fn misnamed(folders: &[PathBuf], found: &[PathBuf]) -> Vec<Outcome> {
 fn has_tests(path: &Path) -> bool {
     let text = text_file::read_lossy(path, text_file::MAX_BYTES).unwrap_or_default();
     let keys: Vars = yaml::parse(&text, Limit::File).unwrap_or_default();
-    keys.contains_key("tests") && (keys.contains_key("script") || keys.contains_key("task"))
+    let has_subject = ["script", "task", "handlers"].iter().any(|key| keys.contains_key(*key));
+    keys.contains_key("tests") && has_subject
 }
 
 /// The file itself, or the files in a folder that `subfolder` would take.
@@ -85,12 +91,14 @@ fn files_at(path: PathBuf, subfolder: &str) -> Result<Vec<PathBuf>, String> {
     Ok(files.into_iter().collect::<Result<_, _>>()?)
 }
 
-fn read_silence(path: &Path) -> Result<Silence, String> {
+fn read_definition<T>(
+    path: &Path,
+    parse: fn(&Path, &str) -> Result<T, InvalidDefinition>,
+) -> Result<T, String> {
     let name = find_files::shown(path);
     let text = file::read(&name)?;
-    let file = parse_silence(path, &text)
-        .map_err(|error| error_excerpt::headline(&name, &error_position::locate(&text, error)))?;
-    Ok(Silence { id: name, ..file.silence })
+    parse(path, &text)
+        .map_err(|error| error_excerpt::headline(&name, &error_position::locate(&text, error)))
 }
 
 impl Suites {
@@ -99,7 +107,7 @@ impl Suites {
     pub(super) async fn fetch_task(&mut self, call: &Call, path: &Path) -> Result<(), Failure> {
         let text = file::read(&path.to_string_lossy()).unwrap_or_default();
         if let Ok(suite) = Suite::read(&text)
-            && let Origin::Running(id) = suite.origin()
+            && let Some(Origin::Running(id)) = suite.origin()
         {
             self.running.insert(id.to_owned(), Subject::fetch(call, id).await?);
         }
@@ -123,7 +131,7 @@ impl Suites {
     pub(super) fn run(&mut self, path: &Path) -> Vec<Outcome> {
         let file = path.strip_prefix("./").unwrap_or(path).to_string_lossy().into_owned();
         let start = Instant::now();
-        let Opened { text, suite, handlers, silences } = match self.open(path, &file) {
+        let Opened { text, suite, routing } = match self.open(path, &file) {
             Ok(opened) => opened,
             Err(FileError { line, text }) => {
                 let name = String::new();
@@ -137,7 +145,7 @@ impl Suites {
             let start = Instant::now();
             let result = self
                 .script(&suite, test, folder)
-                .and_then(|script| check(&suite, test, &script, &handlers, &silences, folder));
+                .and_then(|script| check(&suite, test, &script, &routing, folder));
             // If this name is not found, the search for the next one starts from the same line.
             let mut rest = names.clone();
             let line = rest.find(|(_, name)| test.name.starts_with(name)).map(|(line, _)| line);
@@ -173,10 +181,19 @@ impl Suites {
             let mistake = mistake_in(file);
             for path in files_at(folder.join(file), SILENCES).map_err(mistake)? {
                 self.read.insert(path.clone());
-                silences.push(read_silence(&path).map_err(mistake)?);
+                let silence = read_definition(&path, parse_silence).map_err(mistake)?.silence;
+                silences.push(Silence { id: find_files::shown(&path), ..silence });
             }
         }
-        Ok(Opened { text, suite, handlers, silences })
+        let mut inhibitions = Vec::new();
+        for file in &suite.inhibitions {
+            let mistake = mistake_in(file);
+            for path in files_at(folder.join(file), INHIBITIONS).map_err(mistake)? {
+                self.read.insert(path.clone());
+                inhibitions.push(read_definition(&path, parse_inhibition).map_err(mistake)?);
+            }
+        }
+        Ok(Opened { text, suite, routing: Routing { handlers, silences, inhibitions } })
     }
 
     fn script(&mut self, suite: &Suite, test: &Test, folder: &Path) -> Result<Arc<Script>, String> {
@@ -202,12 +219,13 @@ impl Suites {
         folder: &Path,
     ) -> Result<Script, String> {
         let mut subject = match suite.origin() {
-            Origin::File(path) => {
+            None => Subject::from_task("", Rule { script: IDLE_SCRIPT.into(), ..Rule::default() }),
+            Some(Origin::File(path)) => {
                 self.read.insert(folder.join(path));
                 let wanted = if suite.script.is_some() { suite.task.as_deref() } else { None };
                 Subject::read(&folder.join(path), wanted, &self.folders)?
             }
-            Origin::Running(id) => {
+            Some(Origin::Running(id)) => {
                 self.running.get(id).cloned().ok_or("the file has changed: run the tests again")?
             }
         };
