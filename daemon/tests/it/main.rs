@@ -27,6 +27,7 @@ mod incidents;
 mod influxdb;
 mod influxdb_cloud;
 mod influxdb_versions;
+mod inhibition_rules;
 mod join;
 mod limits;
 mod load_directory;

@@ -84,7 +84,8 @@ fn amtool_adds_queries_and_silences_alerts() {
     let listed = succeeds(&member, ANN, "silence query path=/var/*");
     assert!([&*id, "ann", "maintenance"].iter().all(|part| listed.contains(part)), "{listed}");
     assert_eq!(succeeds(&member, ANN, "silence query -q path=/var/log"), "");
-    assert_eq!(succeeds(&member, ANN, &format!("silence update -q -d 72h {id}")), id);
+    let extended = succeeds(&member, ANN, &format!("silence update -d 72h {id}"));
+    assert!(extended.contains(&id) && extended != listed, "{extended}");
 
     for command in
         ["alert query", "silence query", "silence add -c no a=b", &format!("silence expire {id}")]

@@ -35,6 +35,7 @@ const ROOTS: &[(Section, &str)] = &[
     // The JSON in registers, unless a table has the same type.
     (Section::Data, "alert::HandlerSpec"),
     (Section::Data, "notify::silence::Silence"),
+    (Section::Data, "notify::inhibition::InhibitionRule"),
     (Section::Data, "notify::acknowledgement::Acknowledgement"),
     (Section::Data, "platform::access::auth::write_tokens::GeneratedToken"),
     // The journal, which includes the undelivered alerts.

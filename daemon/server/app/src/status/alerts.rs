@@ -43,8 +43,6 @@ pub struct AlertSnapshot {
     /// True if firing or pending alerts may be missing.
     pub is_incomplete: bool,
     pub silences: Vec<Silence>,
-    /// The same silences, for finding those of an alert.
-    silence_index: Silences,
     /// The cause and the rule of each alert that a rule inhibits, by its topic and its key there.
     inhibited: BTreeMap<(Str, Str), Str>,
     /// The tasks that are disabled on this member.
@@ -136,7 +134,6 @@ impl AlertSnapshot {
                 is_incomplete: alerts.next().is_some_and(|alert| alert.level > Level::Ok),
                 disabled,
                 silences: member.silences().cloned().collect(),
-                silence_index: member.silence_index().clone(),
                 acknowledgements: member.acknowledgements().clone(),
             }
         };
@@ -160,6 +157,8 @@ impl AlertSnapshot {
 
     /// The selected alerts, worst and newest first, and then the held ones.
     pub fn listed(&self, selection: &Selection) -> Vec<ListedAlert<'_>> {
+        let unexpired = self.silences.iter().filter(|silence| self.now < silence.end);
+        let silences: Silences = unexpired.cloned().collect();
         let mut is_selected = selection.matcher();
         // Summaries of `aggregate` never recover, and their alerts are listed anyway.
         let alerts = self.alerts.iter().filter(|alert| {
@@ -167,10 +166,7 @@ impl AlertSnapshot {
         });
         let mut listed = once_each(alerts.map(|alert| {
             let firing = Some(alert).filter(|alert| alert.level > Level::Ok);
-            self.list(
-                alert,
-                firing.and_then(|alert| self.silence_index.end_for_alert(alert, self.now)),
-            )
+            self.list(alert, firing.and_then(|alert| silences.end_for_alert(alert, self.now)))
         }));
         listed.retain(|ListedAlert { alert, .. }| {
             alert.level > Level::Ok || self.now.since(alert.since) <= RECENT
