@@ -121,3 +121,27 @@ fn run_for_team(mut suite: Json, rule: &str, team: &str) -> String {
     std::fs::write(folder.path().join("rule.test.yaml"), suite.to_string()).expect("written");
     run_tests(folder.path())
 }
+
+#[test]
+fn the_guide_for_alertmanager_quotes_its_files_and_its_test_needs_the_inhibition_rule() {
+    let page = read("docs/replace-alertmanager.md");
+    let example = path("examples/alertmanager");
+    let copy = tempfile::tempdir().expect("a directory");
+    for name in [
+        "handlers/db.yaml",
+        "handlers/rest.yaml",
+        "inhibitions/node-down.yaml",
+        "tests/routes.test.yaml",
+    ] {
+        let text = read_content(&format!("examples/alertmanager/{name}"));
+        assert!(page.contains(&format!("```yaml\n# {name}\n{text}```")), "quote {name}");
+        let file = copy.path().join(name);
+        std::fs::create_dir_all(file.parent().expect("a folder")).expect("created");
+        std::fs::write(file, text.replace("[alertname=NodeDown]", "[alertname=Other]"))
+            .expect(name);
+    }
+    let said = run_tests(&example);
+    assert!(said.contains("1 passed in "), "{said}");
+    let said = run_tests(copy.path());
+    assert!(said.contains("1 failed"), "{said}");
+}
