@@ -77,6 +77,13 @@ part_alerts() {
     in_memory peers.py
 }
 
+part received 11 'alerts from Prometheus that are resent every minute, compared with Alertmanager'
+part_received() {
+    packages prometheus-alertmanager
+    build kapacitord
+    on_disk received_alerts.py
+}
+
 part simulated 3 'gossip and failure detection, in simulated time'
 part_simulated() {
     build simulate
