@@ -8,8 +8,11 @@ use serde_json::Value as Json;
 use super::checkers::checker;
 use super::tool::{output, root};
 
-/// The folders whose YAML files are all tasks, handlers or tests.
-const FOLDERS: [&str; 7] = [
+/// The folders whose YAML files are all definitions or tests.
+const FOLDERS: [&str; 10] = [
+    "examples/alertmanager/handlers",
+    "examples/alertmanager/inhibitions",
+    "examples/alertmanager/tests",
     "examples/company/handlers",
     "examples/company/tasks",
     "examples/company/tests",
@@ -53,7 +56,7 @@ fn each_example_names_a_schema_that_accepts_it() {
     examples.retain(|file| file.extension().is_some_and(|extension| extension == "yaml"));
 
     let mut checked = 0;
-    for schema in ["task.json", "handler.json", "test.json"].map(schema_path) {
+    for schema in ["task.json", "handler.json", "inhibition.json", "test.json"].map(schema_path) {
         let files: Vec<_> = examples.iter().filter(|file| named_schema(file) == schema).collect();
         let texts: Vec<_> =
             files.iter().map(|file| fs::read_to_string(file).expect("readable")).collect();
