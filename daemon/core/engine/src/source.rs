@@ -28,15 +28,18 @@ pub struct Source {
     /// How old a point can be when it arrives. This includes the time between two uploads and the
     /// offset of the host's clock, so it can be negative.
     pub(crate) delay: Duration,
+    /// See [`Source::offset`].
+    pub(crate) offset: Duration,
 }
 
-codec!(Source { cadence, origin, since, arrived, delay });
+codec!(Source { cadence, origin, since, arrived, delay, offset });
 
 impl Source {
     /// Describes a source whose first point has this time, and has arrived `now`.
     pub fn new(time: Time, now: Time) -> Self {
         let cadence = Cadence::starting_at(time);
-        Self { cadence, origin: time, since: now, arrived: now, delay: now.since(time) }
+        let (delay, offset) = (now.since(time), time.since(now));
+        Self { cadence, origin: time, since: now, arrived: now, delay, offset }
     }
 
     /// Records a point. A source *lags* if its points are older than `lateness` when they arrive.
@@ -54,6 +57,7 @@ impl Source {
 
         if time > self.newest() {
             self.cadence.advance(time);
+            self.offset = time.since(now);
         } else if time == self.newest() {
             self.cadence.note_tie();
         }
@@ -80,10 +84,10 @@ impl Source {
         self.arrived
     }
 
-    /// How far the newest time was ahead of the wall clock at the last upload. It's negative for a
+    /// How far the newest point was ahead of the wall clock when it arrived. It's negative for a
     /// slow clock, and for points that take their time.
     pub fn offset(&self) -> Duration {
-        self.newest().since(self.arrived)
+        self.offset
     }
 
     /// How far a point is ahead of the time that follows from the first point and the wall clock.
@@ -101,5 +105,6 @@ impl Source {
         self.since = self.since.plus(by);
         self.arrived = self.arrived.plus(by);
         self.delay = Duration(self.delay.0.saturating_add(by.0));
+        self.offset = Duration(self.offset.0.saturating_sub(by.0));
     }
 }

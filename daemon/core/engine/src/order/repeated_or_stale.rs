@@ -62,7 +62,8 @@ codec!(Disorder { out_of_order, runs, horizon, lag });
 /// without any other point in between.
 #[derive(Clone)]
 pub(crate) struct Lag {
-    pub(crate) source: Source,
+    /// Boxed, because few of the series that have room for a lag have one.
+    pub(crate) source: Box<Source>,
     /// The sum of the steps by which its newest time has advanced, not counting holes.
     pub(crate) covered: Duration,
     pub(crate) kept: Vec<Held>,
@@ -88,8 +89,11 @@ impl Lag {
         let lasting = Duration(2 * lateness.0).max(step.min(MAX_STEP));
         lag.take_if(|lag| lag.source.drift(time, now).0.saturating_abs() >= lateness.0);
 
-        let first = Self { source: Source::new(time, now), covered: Duration(0), kept: Vec::new() };
-        let current = lag.get_or_insert(first);
+        let current = lag.get_or_insert_with(|| Self {
+            source: Source::new(time, now).into(),
+            covered: Duration(0),
+            kept: Vec::new(),
+        });
         let advance = time.since(current.source.newest());
         if (1..step.0.saturating_mul(2)).contains(&advance.0) {
             current.covered = Duration(current.covered.0.saturating_add(advance.0));
@@ -110,7 +114,7 @@ impl Lag {
         before: &Cadence,
     ) -> Option<Self> {
         let lag = Self::extend(lag, now, time, lateness, before.usual_step())?;
-        let Source { origin, since, .. } = lag.source;
+        let Source { origin, since, .. } = *lag.source;
         let keeps_steps = !before.is_erratic() && lag.covered.0 >= now.since(since).0 / 2;
         (keeps_steps || before.newest.since(origin) > SHORT_MEMORY).then_some(lag)
     }

@@ -98,10 +98,12 @@ fn new_series_of_known_hosts_take_bounded_memory() {
     for host in 0..100 {
         bench.write_series(&format!("host=h{host},id="), 1..400, bench.clock);
     }
-    assert!(estimate(&bench.task) < LIMIT);
-    assert!(bench.alerts_for("h99,id=0") && !bench.alerts_for("h98,id=new"));
+    assert!(bench.alerts_for("h99,id=0"));
+    assert!(!bench.alerts_for("h98,id=new"));
     bench.clock = bench.clock.plus(Duration::from_secs(61));
     assert!(bench.alerts_for("h98,id=new"), "it has replaced the silent series");
+    // This comes last, because an exact measurement may find room for a few more series.
+    assert!(estimate(&bench.task) < LIMIT);
 }
 
 #[test]

@@ -69,7 +69,8 @@ pub(super) fn read_lag(from: &mut Decoder<'_>) -> Decoded<Lag> {
     let _points: u32 = from.read()?;
     let kept: Vec<Held> = from.read()?;
     let newest = kept.iter().map(|held| held.stamp.time).fold(time, Time::max);
-    Ok(Lag { source: source_of_lag(arrived, time, newest), covered: newest.since(time), kept })
+    let source = source_of_lag(arrived, time, newest).into();
+    Ok(Lag { source, covered: newest.since(time), kept })
 }
 
 pub(super) fn read_next_query(from: &mut Decoder<'_>) -> Decoded<NextQuery> {

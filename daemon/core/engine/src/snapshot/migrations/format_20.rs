@@ -48,7 +48,7 @@ pub(super) fn read_pace(from: &mut Decoder<'_>) -> Decoded<Pace> {
 }
 
 pub(super) fn read_lag(from: &mut Decoder<'_>) -> Decoded<Lag> {
-    let source = source_of_lag(from.read()?, from.read()?, from.read()?);
+    let source = source_of_lag(from.read()?, from.read()?, from.read()?).into();
     Ok(Lag { source, covered: from.read()?, kept: from.read()? })
 }
 
