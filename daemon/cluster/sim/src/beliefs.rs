@@ -138,6 +138,7 @@ mod tests {
             ("a recovery waits for a handler that no member has", 26_059),
             ("an alert ends while its handler moves", 27_190),
             ("a former rule's backlog overwrites another rule's incident", 28_145),
+            ("a handler is deleted while its message is on the way", 30_120),
         ] {
             let (_, faults) = Run { seed, story: false }.run();
             assert_eq!(faults, Vec::<String>::new(), "{case}");

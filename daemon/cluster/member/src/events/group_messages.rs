@@ -338,6 +338,11 @@ impl GroupMessages {
         self.reporter.settle(now, name, until);
     }
 
+    /// The queues whose messages this member has tried to send, and not yet finished.
+    pub(super) fn attempted_queues(&self) -> Vec<QueueId> {
+        self.attempted.keys().copied().collect()
+    }
+
     /// The news in the last attempt from a queue.
     pub(super) fn attempted_news(&self, queue: QueueId) -> &[Arc<Event>] {
         self.attempted.get(&queue).map_or(&[], |message| &message.news)

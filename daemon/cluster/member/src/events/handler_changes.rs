@@ -101,6 +101,12 @@ impl Events {
         let orphans = if is_kept && follows { self.orphans_of(name, &old) } else { Vec::new() };
         let change = HandlerChange::new(Some(old), None, Farewell::HandlerDeleted);
         let change = change.filter(|_| follows).map(|change| (change, self.alerts_of(name)));
+        // The responses to its running attempts will be ignored.
+        for queue in self.group_messages.attempted_queues() {
+            if follows && self.delivery.is_running(name, queue.0) {
+                self.note_unanswered(queue);
+            }
+        }
         self.remove_handler(name);
         for event in orphans {
             self.dedup.add(self.now.elapsed, &event, &name.handler, None, &self.order);
