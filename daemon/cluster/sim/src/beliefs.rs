@@ -139,6 +139,7 @@ mod tests {
             ("an alert ends while its handler moves", 27_190),
             ("a former rule's backlog overwrites another rule's incident", 28_145),
             ("a handler is deleted while its message is on the way", 30_120),
+            ("a returning member's event may have arrived, and its end has expired", 31_075),
         ] {
             let (_, faults) = Run { seed, story: false }.run();
             assert_eq!(faults, Vec::<String>::new(), "{case}");

@@ -95,9 +95,6 @@ impl Events {
             End::Skipped(_) => event.previous,
             _ => return,
         };
-        let gets_ends = event.body.data.recoverable
-            && !sender.events_expire()
-            && (sender.keeps_incidents() || sender.takes(&event.at(Level::Ok)));
         // A pager shows the last event for a key, even if that is about another rule's alert.
         let is_told = |state: &Event| {
             state.body.level == told
@@ -107,7 +104,7 @@ impl Events {
             Some(Truth::Held(holder, state)) if !is_told(&state) => {
                 self.resend(&holder, &state, told);
             }
-            Some(Truth::Elsewhere | Truth::Ended) if told != Level::Ok && gets_ends => {
+            Some(Truth::Elsewhere | Truth::Ended) if told != Level::Ok => {
                 self.take_back(name, &sender, event, told);
             }
             _ => {}
@@ -317,8 +314,20 @@ impl Events {
         }
     }
 
-    /// Ends the incident that the last event of a former queue has left open.
-    fn take_back(&mut self, name: &HandlerName, sender: &Handler, event: &Event, told: Level) {
+    /// Ends the incident that the last event of a queue has left open, unless `sender` sends no ends.
+    pub(super) fn take_back(
+        &mut self,
+        name: &HandlerName,
+        sender: &Handler,
+        event: &Event,
+        told: Level,
+    ) {
+        let gets_ends = event.body.data.recoverable
+            && !sender.events_expire()
+            && (sender.keeps_incidents() || sender.takes(&event.at(Level::Ok)));
+        if !gets_ends {
+            return;
+        }
         let queue = QueueId::new(event, &name.handler);
         let waiting = self.dedup.waiting_in(queue).map(|pending| pending.event.body.position);
         let last = waiting.fold(event.body.position.max(self.dedup.done(queue)), Position::max);

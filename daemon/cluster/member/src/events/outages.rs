@@ -67,12 +67,20 @@ impl Events {
             };
             let newest = self.dedup.waiting_in(queue).last().expect("it has an event").event;
             // A pager gets an event that has left its `match` as the end of its incident.
-            let is_owed_end = self.dedup.may_be_open(queue)
-                && (self.handlers.for_event(handler, &newest))
-                    .is_some_and(|sender| sender.outgoing(&newest).body.level == Level::Ok);
+            let may_be_open = self.dedup.may_be_open(queue);
+            let sender = self.handlers.for_event(handler, &newest).filter(|_| may_be_open);
+            let is_owed_end = sender
+                .as_ref()
+                .is_some_and(|sender| sender.outgoing(&newest).body.level == Level::Ok);
             let has_ended = newest.farewell().is_none() && !is_owed_end && has_ended(&newest);
             let timeout = self.delivery_timeout;
             self.dedup.expire(self.now.elapsed, queue, timeout, |_| has_ended, &self.order);
+
+            // A member that returns can have an event whose end has expired on the others.
+            let is_dropped = has_ended && self.dedup.waiting_in(queue).next().is_none();
+            if let Some(sender) = sender.filter(|_| is_dropped) {
+                self.take_back(handler, &sender, &newest, newest.body.level);
+            }
         }
     }
 
