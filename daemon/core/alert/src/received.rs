@@ -45,7 +45,10 @@ const MAX_TOPIC_BYTES: usize = 200;
 /// An ID spells out this many bytes of the labels. Its fingerprint covers all of them.
 const SPELLED_BYTES: usize = 100;
 
-const SEVERITY: &str = "severity";
+/// The message of a recovery is this, followed by the alert's message.
+pub const RESOLVED: &str = "Resolved: ";
+
+pub(crate) const SEVERITY: &str = "severity";
 const SUMMARY: &str = "summary";
 
 /// The severity of alerts that are listed, but never sent.

@@ -47,7 +47,8 @@ impl Member {
     /// Tells the leases whether this member would hear of the copies that others receive.
     pub(super) fn follow_reach(&mut self) {
         self.events.set_reach(match self.contact() {
-            Contact::Current | Contact::Syncing => Reach::Majority,
+            Contact::Current => Reach::Majority { is_syncing: false },
+            Contact::Syncing => Reach::Majority { is_syncing: true },
             Contact::Minority if self.peers.len() == 1 => Reach::OneOfTwo,
             Contact::Minority => Reach::Minority,
         });

@@ -191,6 +191,44 @@ fn an_isolated_member_ends_nothing() {
 }
 
 #[test]
+fn a_member_that_comes_back_syncs_before_it_raises_an_alert() {
+    let mut world = world(3);
+    for returning in 0..3 {
+        let other = (returning + 1) % 3;
+        world.cut.extend((0..3).flat_map(|n| [(n, returning), (returning, n)]));
+        world.run(MINUTE);
+        post(&mut world, other, &format!("n={returning},severity=critical"), 3_600);
+        world.run(MINUTE);
+        post(&mut world, returning, &format!("n={returning},severity=warning"), 3_600);
+        world.cut.clear();
+        world.run(MINUTE);
+    }
+    assert_eq!(sent(&world), [Critical; 3]);
+}
+
+#[test]
+fn members_that_hear_different_replicas_first_send_each_level_once() {
+    let mut world = world(3);
+    for first in 0..3 {
+        let starts_at = world.now().wall;
+        for (severity, offset) in [("warning", 0), ("critical", 1_000)] {
+            let now = world.now();
+            for n in [first, (first + 1) % 3] {
+                let starts_at =
+                    starts_at.plus(model::Duration(if n == first { 0 } else { offset }));
+                let alert = copy(&world, &format!("n={first},severity={severity}"), 3_600);
+                let alerts = vec![PostedAlert { starts_at: Some(starts_at), ..alert }];
+                let member = world.nodes[n].member.as_mut().expect("running");
+                member.receive(now, &TOPIC.into(), alerts).expect("accepted");
+                world.input(n, Input::Tick);
+            }
+            world.run(MINUTE);
+        }
+    }
+    assert_eq!(sent(&world), [Warning, Critical].repeat(3));
+}
+
+#[test]
 fn the_last_of_two_members_follows_repeated_resolves() {
     let mut world = world(2);
     post(&mut world, 0, "alertname=A", 240);

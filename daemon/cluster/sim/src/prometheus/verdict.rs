@@ -17,7 +17,7 @@ const IN_TIME: Duration = Duration::from_mins(8);
 /// The same after a failure in which a resolve may have been lost.
 pub(super) const SETTLING: Duration = Duration::from_mins(24);
 
-/// A member that fails may repeat what it has sent within this time.
+/// The sides of a partition send the same change within this time, and sync within it afterwards.
 const REPEATED: Duration = Duration::from_mins(1);
 
 type Failures = [(Failure, Range<Duration>)];
@@ -58,7 +58,15 @@ impl Judge<'_> {
                 recent.any(|recent| recent >= level)
             };
             let has_been_sent = since <= last_at || since + HOLD + Duration::from_mins(3) < at;
+            // Each side of a partition sends both levels of an alert that begins with both.
+            let is_repeat = |(first, same): &(Duration, Level)| {
+                *same == level
+                    && *first < at
+                    && at < *first + REPEATED
+                    && self.may_repeat(*first, at)
+            };
             let fault = match level.cmp(&last) {
+                _ if told.iter().any(is_repeat) => return None,
                 std::cmp::Ordering::Equal if !self.may_repeat(last_at, at) => "is a duplicate",
                 std::cmp::Ordering::Less if level < truth && has_been_sent => "is a false end",
                 std::cmp::Ordering::Greater if !was_true() => "is a false alert",

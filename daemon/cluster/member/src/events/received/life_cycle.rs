@@ -22,6 +22,9 @@ use crate::{Instant, Now};
 /// After a change of an alert's level or texts, its rows carry them for this long.
 const NEWS_TIME: Duration = Duration::from_secs(10);
 
+/// A member whose states may be out of date waits this long for a sync before it raises a level.
+const SYNC_WAIT: Duration = Duration::from_secs(10);
+
 /// What a member has heard about one received alert.
 #[derive(Debug, Default)]
 pub(super) struct Leases {
@@ -30,13 +33,16 @@ pub(super) struct Leases {
     /// No step is due before this time, unless a copy arrives.
     pub(super) check_at: Instant,
     news_until: Instant,
+    /// Set while a rise waits for a sync: the end of that wait.
+    rise_at: Option<Instant>,
     /// Its share of the memory limit, in bytes.
     pub(super) weight: usize,
 }
 
-/// What a member may conclude from copies that haven't arrived.
+/// What a member may conclude from its states, and from copies that haven't arrived.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Trust {
+    pub(super) raises_at_once: bool,
     pub(super) marks_stale: bool,
     pub(super) ends_resolved: bool,
     pub(super) ends_stale: bool,
@@ -150,8 +156,14 @@ impl Leases {
         trust: Trust,
     ) -> Option<Change> {
         let level = state.map_or(Level::Ok, |state| state.level);
+        let rise_at = self.rise_at.take().unwrap_or(Instant::from(now) + SYNC_WAIT);
         let (highest, lower) = self.leases.split_first_mut()?;
         if highest.level > level {
+            // A member that has just come back may hear the sender before it hears the others.
+            if !trust.raises_at_once && Instant::from(now) < rise_at {
+                self.rise_at = Some(rise_at);
+                return None;
+            }
             return Some(Change::Rise { copy: highest.copy.take()?, heard: highest.stamp });
         }
 
@@ -213,8 +225,11 @@ impl Leases {
         }
     }
 
-    /// The next time at which a lease expires or ends.
+    /// The next time at which a lease expires or ends, or `now` while a rise is waiting.
     pub(super) fn next_deadline(&self, now: Instant) -> Instant {
+        if self.rise_at.is_some() {
+            return now;
+        }
         let deadlines = self.leases.iter().flat_map(|lease| [lease.expiry(), lease.end()]);
         deadlines.filter(|at| now < *at).min().unwrap_or(Instant::NEVER)
     }

@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use alert::received::ReceivedAlert;
+use alert::received::{RESOLVED, ReceivedAlert};
 use alert::{Body, Event, Level, Position, Reading, Refreshed};
 use model::{Duration, Time};
 use rpc::FiringCopy;
@@ -84,7 +84,7 @@ impl Events {
             }
             (Change::Recover { at }, Some(state)) => {
                 let alert = ReceivedAlert::from_body(&state.body);
-                let message = format!("Resolved: {}", alert.message).into();
+                let message = format!("{RESOLVED}{}", alert.message).into();
                 let body = Body { level: Level::Ok, message, ..alert.body(at.max(after(state))) };
                 following(state, body)
             }
@@ -181,6 +181,9 @@ fn following(state: &Event, body: Body) -> Event {
     let last = &state.body;
     let began = if last.level == Level::Ok { body.time } else { last.time.minus(last.duration) };
     let body = Body { duration: body.time.since(began), ..body };
-    let same_change_from = Some(last.position.time.plus(TICK));
+    // A higher level may have begun together with the state's.
+    let is_worse = Level::Ok < last.level && last.level < body.level;
+    let margin = if is_worse { Duration(0) } else { TICK };
+    let same_change_from = Some(last.position.time.plus(margin));
     Event { same_change_from, ..Event::new(state.topic.clone(), Arc::new(body)) }
 }

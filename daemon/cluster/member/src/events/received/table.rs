@@ -37,7 +37,15 @@ pub(crate) enum Reach {
     Minority,
     /// This member is one of two, and can't tell a failed peer from its own isolation.
     OneOfTwo,
-    Majority,
+    Majority {
+        is_syncing: bool,
+    },
+}
+
+impl Reach {
+    fn is_majority(self) -> bool {
+        matches!(self, Self::Majority { .. })
+    }
 }
 
 #[derive(Debug)]
@@ -57,6 +65,8 @@ pub(in crate::events) struct Table {
     next_check: Instant,
     not_before: Instant,
     reach: Reach,
+    /// True once this member has finished its syncs since it last lacked a majority.
+    has_synced: bool,
     /// The last time at which this member had a majority.
     in_contact_at: Option<Instant>,
     /// The last time at which any copy arrived.
@@ -75,6 +85,7 @@ impl Table {
             next_check: Instant::NEVER,
             not_before: Instant::START,
             reach: Reach::default(),
+            has_synced: false,
             in_contact_at: None,
             heard_at: None,
         }
@@ -152,12 +163,14 @@ impl Table {
     /// Call this at least every few seconds. A longer gap counts as an absence.
     pub(super) fn set_reach(&mut self, now: Instant, reach: Reach) {
         let old = std::mem::replace(&mut self.reach, reach);
-        if reach != Reach::Majority {
+        let Reach::Majority { is_syncing } = reach else {
+            self.has_synced = false;
             return;
-        }
+        };
+        self.has_synced |= !is_syncing;
         if self.in_contact_at.is_none_or(|at| at + SHORT_ABSENCE < now) {
             self.assume_renewals(now);
-        } else if old != Reach::Majority {
+        } else if !old.is_majority() {
             self.check_all(now);
         }
         self.in_contact_at = Some(now);
@@ -165,8 +178,7 @@ impl Table {
 
     /// Call this before copies are handled.
     pub(super) fn note_heard(&mut self, now: Instant) {
-        if self.reach != Reach::Majority && self.heard_at.is_none_or(|at| at + SHORT_SILENCE < now)
-        {
+        if !self.reach.is_majority() && self.heard_at.is_none_or(|at| at + SHORT_SILENCE < now) {
             self.assume_renewals(now);
         }
         self.heard_at = Some(now);
@@ -176,9 +188,10 @@ impl Table {
     /// reaches this member.
     pub(super) fn trust(&self, has_heard: bool) -> Trust {
         Trust {
+            raises_at_once: self.has_synced,
             marks_stale: self.reach != Reach::Minority,
-            ends_resolved: self.reach == Reach::Majority || has_heard,
-            ends_stale: self.reach == Reach::Majority,
+            ends_resolved: self.reach.is_majority() || has_heard,
+            ends_stale: self.reach.is_majority(),
         }
     }
 
