@@ -57,9 +57,13 @@ impl Annotations {
         given.find(|(_, text)| text.starts_with("https://") || text.starts_with("http://"))
     }
 
-    /// The names and texts of the annotations that are not links.
+    /// The names and texts of the annotations that are not links. Grafana's internal ones, such as
+    /// `__values__`, are left out.
     pub fn notes(&self) -> impl Iterator<Item = &(Str, Str)> {
-        self.0.iter().filter(|(name, _)| self.linked(name).is_none_or(|(link, _)| *link != **name))
+        self.0.iter().filter(|(name, _)| {
+            let is_internal = name.starts_with("__") && name.ends_with("__");
+            !is_internal && self.linked(name).is_none_or(|(link, _)| *link != **name)
+        })
     }
 
     /// The annotations that have the same text in all of `others`.

@@ -75,7 +75,8 @@ pub struct AlertRecord {
     pub tags: BTreeMap<Str, Str>,
     /// Fields of the point that determined the level.
     pub fields: BTreeMap<Str, Json>,
-    /// Only a received alert has them here, because it has no rule in which to look them up.
+    /// Only a received alert has them here, because it has no rule in which to look them up. The
+    /// records of its later deliveries don't repeat them.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub annotations: BTreeMap<Str, Str>,
     pub deliveries: Vec<DeliveryRecord>,
@@ -200,7 +201,11 @@ impl AlertUpdate {
         // a time that is later than the time of their position.
         let is_forced = self.is_forced || (position.number > 0 && position.time < self.body.time);
         let ends = is_forced.then_some(position.time.0);
-        AlertRecord { ends, ..AlertRecord::new(&self.body, self.deliveries.clone()) }
+        let mut record = AlertRecord::new(&self.body, self.deliveries.clone());
+        if !self.is_raised {
+            record.annotations.clear();
+        }
+        AlertRecord { ends, ..record }
     }
 }
 
@@ -272,6 +277,7 @@ impl AlertRecord {
     /// Merges another record of the same alert into this one.
     pub fn merge(&mut self, other: Self) {
         self.raised = self.raised.min(other.raised);
+        self.annotations.extend(other.annotations);
         self.update(other.deliveries);
     }
 

@@ -181,7 +181,8 @@ fn describe(alert: &GroupedAlert, group: &AlertGroup, zone: &TimeZone) -> String
     let text_from = alert.text_from.filter(|time| Some(shown(*time)) != in_title);
     let alert = GroupedAlert { text_from, ..alert.clone() };
     let level = alert.trouble();
-    let text = fit(alert.text(), MAX_TEXT).replace('\n', " ") + &alert.notes_suffix(zone);
+    let text = fit(alert.text(), MAX_TEXT).replace('\n', " ");
+    let text = text + &group.labels_suffix(&alert) + &alert.notes_suffix(zone);
     if alert.is_repaired() {
         return format!("Recovering: {text}");
     }

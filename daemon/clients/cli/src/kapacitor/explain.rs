@@ -114,7 +114,8 @@ fn render(Explanation { task, verdict, series, notes, .. }: &Explanation) -> Str
         let _ = writeln!(text, "  {detail}");
     }
     for (index, series) in series.iter().enumerate() {
-        let _ = writeln!(text, "\n{task} for {}", series.tags);
+        let subject = if task.is_empty() { "Alert" } else { task };
+        let _ = writeln!(text, "\n{subject} for {}", series.tags);
         if index > 0 {
             for line in [&series.verdict.answer].into_iter().chain(&series.verdict.details) {
                 let _ = writeln!(text, "  {line}");

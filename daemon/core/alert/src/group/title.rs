@@ -6,13 +6,17 @@ use jiff::tz::TimeZone;
 use model::Str;
 
 use super::{AlertGroup, GroupedAlert, Occasion};
+use crate::received::{RESOLVED, SEVERITY};
 use crate::{Body, Level};
 
 /// A title has at most this many bytes of an alert's text. The rest follows below it.
 const MAX_TITLE_TEXT: usize = 160;
 
-/// A longer name of a person is cut, in bytes.
+/// A longer name of a person or of a label, or a label's value, is cut, in bytes.
 const MAX_NAME: usize = 50;
+
+/// The number of labels that tell a received alert from others with its text.
+const MAX_LABELS: usize = 3;
 
 /// A text, divided into its title and the rest.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -64,6 +68,7 @@ impl AlertGroup {
     pub fn title(&self, zone: &TimeZone) -> Title {
         let first = self.first();
         let mut title = self.title_of(first.text());
+        title.line += &self.labels_suffix(first);
         title.line += &first.notes_suffix(zone);
 
         let others = &self.alerts[1..];
@@ -85,6 +90,28 @@ impl AlertGroup {
             }
         }
         title
+    }
+
+    /// The labels that tell a received alert from the others in the group, in brackets after a
+    /// space. Empty unless another one has the same text, as is common with Prometheus's rules.
+    pub fn labels_suffix(&self, alert: &GroupedAlert) -> String {
+        let body = &alert.event.body;
+        let others = self.alerts.iter().map(|other| &other.event.body);
+        let others = others.filter(|other| other.id != body.id);
+        let text = body.message.trim_start_matches(RESOLVED);
+        let mut texts = others.clone().map(|other| other.message.trim_start_matches(RESOLVED));
+        if !body.source.is_received() || !texts.any(|other| other == text) {
+            return String::new();
+        }
+        let differing = body.data.tags.iter().filter(|(name, value)| {
+            **name != *SEVERITY
+                && others.clone().any(|other| other.data.tags.get(name) != Some(value))
+        });
+        let shown = differing.take(MAX_LABELS).map(|(name, value)| {
+            format!("{}={}", crate::head(name, MAX_NAME), crate::head(value, MAX_NAME))
+        });
+        let labels = shown.collect::<Vec<_>>().join(", ").replace(char::is_control, " ");
+        if labels.is_empty() { labels } else { format!(" [{labels}]") }
     }
 
     /// The title for a message that the handler's own template has written.

@@ -80,6 +80,30 @@ fn the_summary_is_the_message_and_addresses_become_links() {
 }
 
 #[test]
+fn the_internal_annotations_of_grafana_are_not_shown() {
+    let annotations = json!({"__orgId__": "1", "__values__": "{}", "description": "99%"});
+    let alert = one(json!({"labels": {"a": "b"}, "annotations": annotations})).alert;
+    assert!(alert.annotations.notes().map(|(name, _)| &**name).eq(["description"]));
+    assert_eq!(alert.posted_annotations().len(), 3);
+}
+
+#[test]
+fn a_title_has_the_labels_that_tell_equal_summaries_apart() {
+    for (second, expect) in [
+        ("Disk is full", "CRITICAL: Disk is full [host=a]; 1 more is firing"),
+        ("b is full", "CRITICAL: Disk is full; 1 more is firing"),
+    ] {
+        let alerts = [("a", "Disk is full"), ("b", second)].map(|(host, summary)| {
+            let labels = json!({"alertname": "Full", "host": host});
+            let alert = one(json!({"labels": labels, "annotations": {"summary": summary}})).alert;
+            crate::GroupedAlert::new(Arc::new(alert.event("t".into(), Time(0))))
+        });
+        let group = crate::AlertGroup { alerts: alerts.into(), ..Default::default() };
+        assert_eq!(group.title(&jiff::tz::TimeZone::UTC).line, expect);
+    }
+}
+
+#[test]
 fn long_and_numerous_annotations_are_truncated() {
     let long = "ü".repeat(MAX_TEXT);
     let mut annotations = json!({"summary": long, "description": long});

@@ -63,6 +63,10 @@ impl Line {
     /// See [`GroupedAlert::text_from`].
     fn text_from(&self, now: Time) -> Option<Time> {
         let body = &self.event.body;
+        // Its sender keeps the text of a received alert current, until it goes stale.
+        if body.source.is_received() && !self.was_missed {
+            return body.reading.as_ref()?.stale_since;
+        }
         let read_at = if self.was_missed { body.time } else { body.read_at() };
         (now.since(read_at) > MAX_TEXT_AGE).then_some(read_at)
     }

@@ -271,7 +271,9 @@ fn outcome(record: &DeliveryRecord, waits: Option<&WaitReason>) -> (Cause, Strin
         DeliveryState::Unchanged => (Cause::Waiting, "nothing new to send"),
         _ => {
             let held = waits.map(|reason| format!("on hold ({reason})"));
-            return (Cause::Waiting, held.unwrap_or_else(|| NOT_KNOWN.to_owned()));
+            let is_inhibited = matches!(waits, Some(WaitReason::Inhibited(_)));
+            let cause = if is_inhibited { Cause::Inhibited } else { Cause::Waiting };
+            return (cause, held.unwrap_or_else(|| NOT_KNOWN.to_owned()));
         }
     };
     match &*record.reason {
