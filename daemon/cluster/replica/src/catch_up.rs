@@ -76,6 +76,8 @@ enum Stage {
         /// True if users are told that the task lacks history. False for a new task that reads all
         /// that it needs, because nobody expects it to alert before its series are old enough.
         reports_wait: bool,
+        /// False if the read doesn't reach as far back as the nodes need.
+        is_whole: bool,
     },
     /// See [`Task::take_last_values`].
     LastValues {
@@ -160,6 +162,7 @@ impl CatchUp {
                 fast_clocks: FastClocks::new(now),
                 has_points: false,
                 reports_wait: compiled.settings.has_run || lookback < state.task.lookback(),
+                is_whole: lookback >= state.task.lookback(),
             };
             return Some(Self { usual_from: from, ..Self::new(stage, read, from, compiled) });
         }
@@ -209,7 +212,8 @@ impl CatchUp {
 
     /// Skips the beginning of a history, so that no `deadman` takes that time for silence.
     fn begin_later(&mut self, time: Time) {
-        if let Stage::PastPoints { reports_wait, .. } = &mut self.stage {
+        if let Stage::PastPoints { reports_wait, is_whole, .. } = &mut self.stage {
+            *is_whole = false;
             *reports_wait = true;
             self.clock = time;
         }
@@ -530,10 +534,10 @@ impl CatchUp {
     pub(crate) fn end(self, state: &mut State, now: Time, world: &dyn World) -> Option<Gap> {
         let Self { stage, read, present, failure, .. } = self;
         let from = match stage {
-            Stage::PastPoints { past, has_points, reports_wait, .. } => {
+            Stage::PastPoints { past, has_points, reports_wait, is_whole, .. } => {
                 // Without points, InfluxDB may not be the source of the task, and a `deadman` must
                 // not count that time.
-                let past = (has_points && failure.is_none()).then_some(*past);
+                let mut past = (has_points && failure.is_none()).then_some(*past);
 
                 // An empty read shows that there is no history only if it has succeeded, and
                 // InfluxDB stores the task's input.
@@ -544,6 +548,11 @@ impl CatchUp {
                 };
                 if let Some(since) = since {
                     state.task.lack_points_before(since, now);
+                }
+                // Only a task that has run knows whether InfluxDB stores its input.
+                if is_whole && !is_unread && (has_points || state.is_inherited) {
+                    past.iter_mut().for_each(Task::note_whole_history);
+                    state.task.note_whole_history();
                 }
                 state.task.take_past_points(past);
                 read.from

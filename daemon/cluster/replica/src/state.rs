@@ -103,6 +103,8 @@ pub struct State {
     pub(crate) enabled: Time,
     /// Set if InfluxDB has points that the task should have got.
     pub(crate) missed: Option<Missed>,
+    /// True if it comes from the task's previous version on this member.
+    pub(crate) is_inherited: bool,
 }
 
 /// Where a task stands that has missed points.
@@ -136,7 +138,15 @@ impl Missed {
 
 impl State {
     fn new(task: Task, gap: (Time, Time), enabled: Time, now: Time) -> Self {
-        Self { task, gap, includes: Vec::new(), began: now, enabled, missed: None }
+        Self {
+            task,
+            gap,
+            includes: Vec::new(),
+            began: now,
+            enabled,
+            missed: None,
+            is_inherited: false,
+        }
     }
 
     /// The state of a task that has just started.
@@ -187,7 +197,7 @@ impl State {
     /// Continues a task that has just started from the state of its previous version.
     pub fn inherit(mut task: Task, old: &Self, now: Time) -> Self {
         task.inherit(&old.task, old.missed.map_or(now, |missed| missed.clock));
-        Self { task, includes: old.includes.clone(), began: now, ..*old }
+        Self { task, includes: old.includes.clone(), began: now, is_inherited: true, ..*old }
     }
 
     /// The time since which some member has kept this state up to date.

@@ -479,6 +479,9 @@ pub(crate) trait RunningNode: Send {
         self.suspects_silence()
     }
 
+    /// See [`crate::Task::note_whole_history`].
+    fn note_whole_history(&mut self) {}
+
     /// True for a window that has not emitted a full period yet.
     fn is_filling(&self) -> bool {
         false

@@ -371,6 +371,10 @@ impl<H: Held> TimeWindow<H> {
 impl<H: Held> RunningNode for TimeWindow<H> {
     saves!(groups, late, origin, is_full, has_run, watches, clocks, first_period);
 
+    fn note_whole_history(&mut self) {
+        self.has_run = false;
+    }
+
     fn resume(&mut self, resumption: &Resumption<'_>) {
         if resumption.origin == SnapshotOrigin::Crash {
             self.lost = resumption.taken..resumption.now;

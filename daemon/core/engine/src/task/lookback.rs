@@ -42,6 +42,14 @@ impl Task {
         }
     }
 
+    /// Notes that the nodes without state have had all points of their history, even if there were
+    /// few or none. A window then lacks nothing that an earlier run of the task had, so its alerts
+    /// don't wait until it's full. Call it before [`Task::take_past_points`], for both tasks.
+    pub fn note_whole_history(&mut self) {
+        let empty = self.graph.slots.iter_mut().filter(|slot| slot.info.is_empty);
+        empty.for_each(|slot| slot.node.note_whole_history());
+    }
+
     /// The minute until which an alert lacks the history that it needs, if that is a long wait.
     pub fn cannot_alert_until(&self, now: Time) -> Option<Time> {
         if self.input_since.is_empty() {

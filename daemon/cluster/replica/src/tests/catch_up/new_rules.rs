@@ -58,12 +58,7 @@ fn a_write_that_is_repeated_during_an_edit_stays_in_the_history() {
     let mut lab = Lab::new(&rule(10));
     lab.start(None);
     lab.run_until(95);
-    let (old, _) = lab.replica.take().expect("it runs").into_parts();
-    lab.compiled = compiled(&rule(20), true);
-    let task = lab.compiled.start().expect("valid");
-    let state = State::inherit(task, &old.expect("it has a state"), lab.now().wall);
-    let task = lab.compiled.start().expect("valid");
-    let mut replica = Replica::running(lab.compiled.clone(), task, Some(state), lab.now());
+    let mut replica = lab.edit(&rule(20));
 
     let points = [lab.stored[lab.stored.len() - 3].clone()].into();
     let write = lab.log.add(lab.now().into(), &dbrp(), lab.way, fingerprint(&dbrp(), 0, b"retry"));
@@ -71,4 +66,45 @@ fn a_write_that_is_repeated_during_an_edit_stays_in_the_history() {
     lab.replica = Some(replica);
     lab.sent.clear();
     assert_eq!(lab.finish(), Vec::<String>::new());
+}
+
+#[test]
+fn an_edited_window_alerts_on_a_quiet_log_without_waiting_for_a_period() {
+    let rule = |period: u32| {
+        format!(
+            r#"|window().period({period}s).every(10s).align()|count('v')|alert().crit(lambda: "count" > 2)"#
+        )
+    };
+    for earlier_line in [None, Some(980)] {
+        let mut lab = first_events(&rule(300), std::iter::empty());
+        let write = |lab: &mut Lab, second: u64| {
+            lab.second = 10_000 + second;
+            let points = lab.store_lines(&format!("m,host=b v=1i {}", lab.now().wall.0));
+            let write = lab.log.add(lab.now().into(), &dbrp(), lab.way, second);
+            lab.replica.as_mut().expect("it runs").handle_points(Points {
+                write,
+                points,
+                bytes: 0,
+            });
+            lab.work(lab.now());
+        };
+        earlier_line.into_iter().for_each(|second| write(&mut lab, second));
+        lab.second = 11_000;
+        lab.replica = Some(lab.edit(&rule(360)));
+        lab.work(lab.now());
+
+        [1_011, 1_012, 1_017, 1_023].into_iter().for_each(|second| write(&mut lab, second));
+        assert_eq!(lab.sent, ["host=b 11020 CRITICAL"], "{earlier_line:?}");
+    }
+}
+
+impl Lab {
+    /// Stops the task, and returns its next version before that has read anything.
+    fn edit(&mut self, rule: &str) -> Replica {
+        let (old, _) = self.replica.take().expect("it runs").into_parts();
+        self.compiled = compiled(rule, true);
+        let task = || self.compiled.start().expect("valid");
+        let state = State::inherit(task(), &old.expect("it has a state"), self.now().wall);
+        Replica::running(self.compiled.clone(), task(), Some(state), self.now())
+    }
 }
