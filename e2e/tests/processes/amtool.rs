@@ -150,3 +150,22 @@ fn grafana_sees_groups_and_can_extend_any_silence() {
         assert!(answer.status == status && has_advice, "{line}: {}", answer.text());
     }
 }
+
+#[test]
+fn the_cli_knows_a_received_alert_by_its_id() {
+    let member = Member::start();
+    let writer = format!("writer:{}", member.ctl(&["write-token", "show"]).out.trim());
+    succeeds(&member, &writer, "alert add Disk instance=db1 team=db");
+    let id = until("it is listed", || {
+        let id = member.json("/alerts")?["alerts"][0]["id"].as_str().map(str::to_owned);
+        id.ok_or_else(|| "no alert".to_owned())
+    });
+    until("it has a history", || {
+        let out = member.cli(&["history", &id]).out;
+        out.contains("CRITICAL").then_some(()).ok_or(out)
+    });
+    let added = member.cli(&["silence", "add", &id]);
+    assert!(format!("{added:?}").contains("matches 1 alert"), "{added:?}");
+    let doctor = member.ctl(&["doctor"]);
+    assert!(!format!("{doctor:?}").contains("nothing is being monitored"), "{doctor:?}");
+}

@@ -21,9 +21,15 @@ pub(crate) const LEVEL: Flag =
 pub(crate) const MATCHERS_OR_IDS: &str = "[matcher | alert ID or pattern]...";
 
 impl Call {
-    /// The selector that the flags describe, with these matchers.
-    pub(crate) fn selector(&self, matchers: &[&str]) -> Result<Selector, Failure> {
-        self.selector_with(matchers, None)
+    /// The selector that the flags describe, with these matchers. One argument may be the ID of a
+    /// received alert instead, which would otherwise be taken for matchers that select nothing.
+    pub(crate) fn selector(&self, arguments: &[&str]) -> Result<Selector, Failure> {
+        let (ids, matchers): (Vec<&str>, Vec<&str>) =
+            arguments.iter().partition(|argument| is_received_id(argument));
+        match ids[..] {
+            [] | [_] => self.selector_with(&matchers, ids.first().copied()),
+            _ => Err(Failure::usage("Must provide at most one alert ID")),
+        }
     }
 
     /// Each argument that is no matcher stands for an `-alert`, and gives a selector of its own.
@@ -80,6 +86,11 @@ impl Call {
             None => Ok(selector),
         }
     }
+}
+
+fn is_received_id(argument: &str) -> bool {
+    let digits = alert::received::fingerprint(argument);
+    digits.len() == 16 && u64::from_str_radix(digits, 16).is_ok() && !Matchers::are_in(argument)
 }
 
 /// Applies a change to the selected alerts, and prints their ids after the word `done`. Fails if a

@@ -118,7 +118,7 @@ struct ProblemSummary {
     delivered: BTreeMap<String, Time>,
     /// The enabled tasks that have been halted on this member for their [`Halt::delay`].
     halted: Vec<Str>,
-    /// True if one of this member's running tasks has had data.
+    /// True if one of this member's running tasks has had data, or if it has received alerts.
     #[serde(default)]
     has_data: bool,
     /// The hash of each `sideload` source that this member uses, by the hash of its name.
@@ -144,8 +144,10 @@ struct ProblemList {
     delivered: BTreeMap<String, Time>,
     /// The enabled tasks that are halted on this member, why, and since when.
     halted: BTreeMap<Str, (Halt, Time)>,
-    /// See [`ProblemSummary::has_data`].
+    /// True if one of this member's running tasks has had data.
     has_data: bool,
+    /// True if this member has accepted alerts from a sender such as Prometheus since it started.
+    has_received: bool,
     /// See [`ProblemSummary::sideloads`].
     sideloads: BTreeMap<u64, u64>,
     others: BTreeMap<MemberId, ProblemSummary>,
@@ -186,6 +188,11 @@ impl Problems {
         let subject = handler_subject(handler);
         let mut all = self.all().into_iter().map(|found| found.problem);
         Some(all.find(|problem| problem.kind == RECEIVER && problem.subject == subject)?.text)
+    }
+
+    /// A cluster that receives alerts isn't [idle](Self::idle), even without tasks.
+    pub fn note_received_alerts(&self) {
+        self.lock().has_received = true;
     }
 
     /// The reason why the cluster watches nothing, if that is so.
@@ -287,7 +294,7 @@ impl ProblemList {
             problems,
             delivered: self.delivered.clone(),
             halted,
-            has_data: self.has_data,
+            has_data: self.has_data || self.has_received,
             sideloads: self.sideloads.clone(),
         }
     }
@@ -338,7 +345,7 @@ impl ProblemList {
         // A member that has just restarted has no summaries yet, and the others may well have data.
         let may_have_data = |id| self.others.get(id).is_none_or(|summary| summary.has_data);
         let mut others = self.members.keys().filter(|id| self.me != Some(**id));
-        if self.has_data || others.any(may_have_data) {
+        if self.has_data || self.has_received || others.any(may_have_data) {
             return None;
         }
         Some(if has_tasks { Idle::NoData } else { Idle::NoTasks })

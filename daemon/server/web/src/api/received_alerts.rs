@@ -1,10 +1,13 @@
 //! Accepts alerts from Prometheus, vmalert and Grafana: `POST /api/v2/alerts` for the topic
 //! `alerts`, and `POST /topics/NAME/api/v2/alerts` for any other.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use alert::received::{self, InvalidRequest, PostedAlert, Request};
 use app::App;
+use app::status::problems::Problems;
+use axum::Extension;
 use axum::body::Bytes;
 use axum::extract::Path;
 use axum::http::{HeaderValue, StatusCode, header};
@@ -34,12 +37,21 @@ pub(super) fn routes() -> [Route; 2] {
     ]
 }
 
-async fn post(app: AppState, body: Bytes) -> Response {
-    respond(accept(&app, received::DEFAULT_TOPIC, &body).await)
+async fn post(app: AppState, problems: Extension<Arc<Problems>>, body: Bytes) -> Response {
+    post_to_topic(app, problems, Path(received::DEFAULT_TOPIC.to_owned()), body).await
 }
 
-async fn post_to_topic(app: AppState, Path(topic): Path<String>, body: Bytes) -> Response {
-    respond(accept(&app, &topic, &body).await)
+async fn post_to_topic(
+    app: AppState,
+    problems: Extension<Arc<Problems>>,
+    Path(topic): Path<String>,
+    body: Bytes,
+) -> Response {
+    let result = accept(&app, &topic, &body).await;
+    if result.is_ok() {
+        problems.note_received_alerts();
+    }
+    respond(result)
 }
 
 /// As in Alertmanager's specification, success has no body, and an error is a JSON string.
