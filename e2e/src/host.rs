@@ -20,9 +20,9 @@ pub fn fresh() -> Ipv4Addr {
     let n = NEXT.fetch_add(1, Ordering::Relaxed);
     let row = n / ROW;
     let last = n % ROW + 1;
-    assert!(row < 2, "508 hosts are enough for one test process");
+    assert!(row < 3, "762 hosts are enough for one test process");
     // 127.0.x.y is left to the system and to manual use.
-    let second = (pid / 250 % 120) as u8 * 2 + 1 + row as u8;
+    let second = (pid / 250 % 80) as u8 * 3 + 1 + row as u8;
     Ipv4Addr::new(127, second, (pid % 250) as u8 + 1, last as u8)
 }
 
