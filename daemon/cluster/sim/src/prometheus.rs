@@ -179,7 +179,7 @@ impl Senders {
             Failure::ReplicaRestarts(n) => self.replicas[n].restart(end),
             Failure::ReplicaLags(n) => self.replicas[n].lags_until = end,
             Failure::BothReplicasRestart => {
-                self.replicas.iter_mut().for_each(|one| one.restart(end))
+                self.replicas.iter_mut().for_each(|one| one.restart(end));
             }
             Failure::Killed(n) => world.kill(n),
             Failure::Stopped(n) => world.stop(n),
@@ -220,7 +220,7 @@ impl Senders {
                 self.requests.first_entry().filter(|one| one.key().0 <= world.now)
             {
                 let (member, alerts) = request.remove();
-                let serving = world.machines(|world, n| world.takes_alerts(n));
+                let serving = world.machines(World::takes_alerts);
                 if let Some(member) = member.or_else(|| serving.choose(&mut self.rng).copied()) {
                     world.post_alerts(member, alerts);
                 }

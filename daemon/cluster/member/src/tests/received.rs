@@ -125,11 +125,11 @@ fn an_alert_without_an_end_is_stale_after_five_minutes_and_ends_after_twenty() {
     let mut world = world(3);
     let alert = PostedAlert { ends_at: None, ..copy(&world, "alertname=A", 0) };
     try_post(&mut world, 1, vec![alert]).expect("accepted");
-    world.run(5 * MINUTE - 3 * SECOND);
+    world.run(4 * MINUTE + 57 * SECOND);
     assert_eq!(only_alert(&world, 0).stale_since, None);
     world.run(4 * SECOND);
     assert!(only_alert(&world, 0).stale_since.is_some());
-    world.run(15 * MINUTE - 4 * SECOND);
+    world.run(14 * MINUTE + 56 * SECOND);
     assert_eq!(sent(&world), [Critical]);
     world.run(4 * SECOND);
     assert_eq!(sent(&world), [Critical, Fine]);

@@ -29,7 +29,7 @@ const SYNC_WAIT: Duration = Duration::from_secs(10);
 #[derive(Debug, Default)]
 pub(super) struct Leases {
     /// At most one for each level, highest first.
-    leases: Vec<Lease>,
+    by_level: Vec<Lease>,
     /// No step is due before this time, unless a copy arrives.
     pub(super) check_at: Instant,
     news_until: Instant,
@@ -90,24 +90,24 @@ impl Marks {
 
 impl Leases {
     pub(super) fn is_empty(&self) -> bool {
-        self.leases.is_empty()
+        self.by_level.is_empty()
     }
 
     pub(super) fn iter(&self) -> impl Iterator<Item = &Lease> {
-        self.leases.iter()
+        self.by_level.iter()
     }
 
     pub(super) fn get(&self, level: Level) -> Option<&Lease> {
-        self.leases.iter().find(|lease| lease.level == level)
+        self.by_level.iter().find(|lease| lease.level == level)
     }
 
     pub(super) fn get_or_add(&mut self, level: Level) -> &mut Lease {
-        let at = self.leases.partition_point(|lease| lease.level > level);
+        let at = self.by_level.partition_point(|lease| lease.level > level);
         if self.get(level).is_none() {
-            self.leases.reserve_exact(1);
-            self.leases.insert(at, Lease::new(level));
+            self.by_level.reserve_exact(1);
+            self.by_level.insert(at, Lease::new(level));
         }
-        &mut self.leases[at]
+        &mut self.by_level[at]
     }
 
     pub(super) fn note_news(&mut self, now: Instant) {
@@ -120,7 +120,7 @@ impl Leases {
     }
 
     pub(super) fn assume_renewal(&mut self, now: Instant) {
-        for lease in &mut self.leases {
+        for lease in &mut self.by_level {
             lease.assume_renewal(now);
         }
         self.check_at = self.check_at.min(self.next_deadline(now));
@@ -136,7 +136,7 @@ impl Leases {
                 && Instant::from(now) < lease.expires
                 && changed_at < Some(lease.stamp)
         };
-        self.leases.retain(|lease| lease.level <= level || may_rise(lease));
+        self.by_level.retain(|lease| lease.level <= level || may_rise(lease));
 
         if let Some(state) = state.filter(|_| level != Level::Ok && self.get(level).is_none()) {
             let lease = self.get_or_add(level);
@@ -157,7 +157,7 @@ impl Leases {
     ) -> Option<Change> {
         let level = state.map_or(Level::Ok, |state| state.level);
         let rise_at = self.rise_at.take().unwrap_or(Instant::from(now) + SYNC_WAIT);
-        let (highest, lower) = self.leases.split_first_mut()?;
+        let (highest, lower) = self.by_level.split_first_mut()?;
         if highest.level > level {
             // A member that has just come back may hear the sender before it hears the others.
             if !trust.raises_at_once && Instant::from(now) < rise_at {
@@ -175,7 +175,7 @@ impl Leases {
             may_end && lease.end() <= Instant::from(now)
         };
         if !is_over(highest) {
-            self.leases.retain(|lease| !is_over(lease));
+            self.by_level.retain(|lease| !is_over(lease));
             return None;
         }
 
@@ -190,14 +190,14 @@ impl Leases {
         };
         if let Some(next) = lower.iter_mut().find(goes_on) {
             let (level, copy) = (next.level, next.copy.take());
-            self.leases.retain(|lease| lease.level <= level);
+            self.by_level.retain(|lease| lease.level <= level);
             return Some(Change::Drop { level, copy, at });
         }
         if !lower.iter().all(is_over) {
             return None;
         }
         let at = lower.iter().map(|lease| lease.resolved_at).fold(at, Time::max);
-        self.leases.clear();
+        self.by_level.clear();
         Some(if is_resolved { Change::Recover { at } } else { Change::Lapse })
     }
 
@@ -230,7 +230,7 @@ impl Leases {
         if self.rise_at.is_some() {
             return now;
         }
-        let deadlines = self.leases.iter().flat_map(|lease| [lease.expiry(), lease.end()]);
+        let deadlines = self.by_level.iter().flat_map(|lease| [lease.expiry(), lease.end()]);
         deadlines.filter(|at| now < *at).min().unwrap_or(Instant::NEVER)
     }
 }

@@ -88,12 +88,16 @@ fn an_edited_window_alerts_on_a_quiet_log_without_waiting_for_a_period() {
             });
             lab.work(lab.now());
         };
-        earlier_line.into_iter().for_each(|second| write(&mut lab, second));
+        if let Some(second) = earlier_line {
+            write(&mut lab, second);
+        }
         lab.second = 11_000;
         lab.replica = Some(lab.edit(&rule(360)));
         lab.work(lab.now());
 
-        [1_011, 1_012, 1_017, 1_023].into_iter().for_each(|second| write(&mut lab, second));
+        for second in [1_011, 1_012, 1_017, 1_023] {
+            write(&mut lab, second);
+        }
         assert_eq!(lab.sent, ["host=b 11020 CRITICAL"], "{earlier_line:?}");
     }
 }
