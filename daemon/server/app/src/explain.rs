@@ -414,6 +414,7 @@ impl Inquiry<'_> {
                     alert: alert.clone(),
                     name: alert.origin.name.clone(),
                     pending: None,
+                    has_timer: false,
                     kept_until: None,
                     is_published: true,
                     is_inhibited: false,

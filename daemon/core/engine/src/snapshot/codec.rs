@@ -252,7 +252,7 @@ macro_rules! plain_codec {
 }
 pub(crate) use plain_codec;
 
-plain_codec!((), bool, usize, u8, u32, u64, i64, f32, f64);
+plain_codec!((), bool, usize, u8, i8, u32, u64, i64, f32, f64);
 plain_codec!(String => String::capacity);
 
 impl<T: Codec> Codec for Option<T> {

@@ -6,6 +6,7 @@
 
 mod format_16;
 mod format_20;
+mod format_21;
 #[cfg(test)]
 mod tests;
 
@@ -46,7 +47,7 @@ versioned! {
     Clocks: "window-clocks", [format_20::read_absent];
     FirstPeriod: "first-period", [format_20::read_absent];
     Repeats: "repeats", [format_20::read_absent];
-    SharedRepeats: "shared-repeats", [format_20::read_absent];
+    SharedRepeats: "shared-repeats", [format_20::read_absent, format_21::read_shared_repeats];
     WatchedGroups: "watched-groups", [format_20::read_absent];
     CountedGroups: "counted-groups", [format_20::read_absent];
     Laggards: "laggards", [format_20::read_absent];

@@ -66,6 +66,9 @@ pub struct ActiveAlert {
     pub name: Str,
     /// The level that it waits for, and since when.
     pub pending: Option<(Time, Level)>,
+    /// True if it will enter that level without another point.
+    #[serde(default)]
+    pub has_timer: bool,
     /// When `.keepFor()` lets its level fall.
     pub kept_until: Option<Time>,
     /// False while flapping or an inhibitor keeps its level from its topics.

@@ -1,15 +1,15 @@
 //! Tells a sensor that reports changes from a log or a host, by how its points repeat their level.
 //!
 //! The last point of such a sensor holds until the next one. That of a log was a single event, and
-//! that of a host was a sample. Both repeat their levels all the time, whereas a sensor does so only
-//! in its heartbeats.
+//! that of a host was a sample. Both repeat their levels all the time, above all the healthy one. A
+//! sensor does so only in its heartbeats, or once after a retransmission or a reconnect.
 
 use alert::Level;
 use model::{Duration, Time};
 
 use super::pending::seconds;
 use crate::snapshot::codec::codec;
-use crate::source::MISSED_REPORTS;
+use crate::source::{Description, MISSED_REPORTS};
 
 /// Repeats at a shorter interval than this, in seconds, are samples rather than heartbeats.
 const MIN_HEARTBEAT: u32 = 300;
@@ -17,11 +17,19 @@ const MIN_HEARTBEAT: u32 = 300;
 /// A heartbeat may be off by its interval divided by this.
 const JITTER_DIVISOR: u32 = 50;
 
-/// Bounds the number of changes that it takes to count as a sensor again.
-const MAX_DOUBT: u8 = 8;
+/// What a point adds to the [doubt](Repeats::doubt). The first repeat after a change adds nothing.
+const HEALTHY_REPEAT: i8 = 2;
+const OTHER_REPEAT: i8 = 1;
+const CHANGE: i8 = -1;
 
-/// An alert with fewer points is also judged by the other alerts of its node.
-const FEW_POINTS: u8 = 3;
+/// It takes two repeats to recognise a heartbeat, and this makes up for them.
+const HEARTBEAT: i8 = -2 * HEALTHY_REPEAT;
+
+/// The doubt of a proven sensor. Any other alert is also judged by the other alerts of its node.
+const MIN_DOUBT: i8 = -2;
+
+/// Bounds the number of changes that it takes to count as a sensor again.
+const MAX_DOUBT: i8 = 8;
 
 /// The repeats of one alert. Its times are seconds since 1970, to save memory.
 #[derive(Clone, Copy, Default)]
@@ -36,10 +44,10 @@ pub(crate) struct Repeats {
     is_on_schedule: bool,
     /// The number of the level that the last point has had.
     level: u8,
-    /// The number of points so far. It saturates.
+    /// The number of points that have had that level in a row, without heartbeats. It saturates.
     points: u8,
-    /// Rises with each repeat that is no heartbeat, and falls with each other point.
-    doubt: u8,
+    /// Positive if repeats outweigh changes and heartbeats, as they do in a log.
+    doubt: i8,
 }
 
 codec!(
@@ -47,17 +55,49 @@ codec!(
     Repeats { last, interval, has_heartbeat, is_on_schedule, level, points, doubt }
 );
 
-/// The repeats of all alerts of a node.
+/// What the alerts of a node have turned out to be, including those that are gone. Each has one
+/// vote, however many points it has.
 #[derive(Clone, Copy, Default)]
 pub(crate) struct SharedRepeats {
-    /// Like [`Repeats::doubt`].
-    doubt: u8,
+    pub(crate) logs: u32,
+    pub(crate) sensors: u32,
+    /// True if any alert has ever repeated its level.
+    pub(crate) has_repeats: bool,
 }
 
 codec!(
     #[versioned]
-    SharedRepeats { doubt }
+    SharedRepeats { logs, sensors, has_repeats }
 );
+
+impl SharedRepeats {
+    /// The count that includes an alert with this doubt.
+    fn votes_mut(&mut self, doubt: i8) -> Option<&mut u32> {
+        match doubt {
+            1.. => Some(&mut self.logs),
+            MIN_DOUBT => Some(&mut self.sensors),
+            _ => None,
+        }
+    }
+
+    fn move_vote(&mut self, from: i8, to: i8) {
+        if let Some(votes) = self.votes_mut(from) {
+            *votes = votes.saturating_sub(1);
+        }
+        if let Some(votes) = self.votes_mut(to) {
+            *votes = votes.saturating_add(1);
+        }
+    }
+
+    /// A single log is no majority, because it may be a chatty sensor.
+    fn are_logs(self) -> bool {
+        self.logs.saturating_sub(self.sensors) > 1
+    }
+
+    fn are_sensors(self) -> bool {
+        self.sensors >= self.logs.max(1)
+    }
+}
 
 impl Repeats {
     /// True if a point with this level is a change.
@@ -68,43 +108,78 @@ impl Repeats {
     /// Records the level that the conditions have given to a point.
     pub(super) fn add(&mut self, level: Level, time: Time, shared: &mut SharedRepeats) {
         let time = seconds(time.0);
-        let gap = time.saturating_sub(self.last);
-        let jitter = self.interval / JITTER_DIVISOR;
-        let doubt = if self.points == 0 {
+        let weight = if self.points == 0 {
+            self.points = 1;
             0
         } else if self.differs(level) {
-            self.is_on_schedule = self.has_heartbeat
-                && (gap.saturating_add(jitter) % self.interval.max(1)) <= 2 * jitter;
-            -1
+            self.add_change(time)
         } else {
-            self.last = time;
-            if self.interval >= MIN_HEARTBEAT && gap.abs_diff(self.interval) <= jitter {
-                self.has_heartbeat = true;
-                -2
-            } else if self.has_heartbeat && gap > self.interval {
-                // The heartbeat was lost, or the sensor has restarted its timer at a change.
-                0
-            } else {
-                self.has_heartbeat = false;
-                self.interval = gap;
-                1
-            }
+            shared.has_repeats = true;
+            self.add_repeat(level, time)
         };
-        for total in [&mut self.doubt, &mut shared.doubt] {
-            *total = total.saturating_add_signed(doubt).min(MAX_DOUBT);
+        let doubt = self.doubt.saturating_add(weight).clamp(MIN_DOUBT, MAX_DOUBT);
+        if doubt != self.doubt {
+            shared.move_vote(self.doubt, doubt);
+            self.doubt = doubt;
         }
         self.level = level as u8;
-        self.points = self.points.saturating_add(1);
     }
 
-    /// True if the last level holds until the next point. `is_sampled` tells whether the series
-    /// reports at regular intervals.
-    pub(super) fn holds(&self, shared: SharedRepeats, is_sampled: bool) -> bool {
-        // Regular steps prove nothing for a series that has never repeated itself, and are expected
-        // for one with a heartbeat.
-        self.is_undoubted(shared)
-            && !self.is_on_schedule
-            && (self.last == 0 || self.has_heartbeat || !is_sampled)
+    /// Returns what the change adds to the doubt.
+    fn add_change(&mut self, time: u32) -> i8 {
+        let gap = time.saturating_sub(self.last);
+        let jitter = self.interval / JITTER_DIVISOR;
+        self.is_on_schedule =
+            self.has_heartbeat && (gap.saturating_add(jitter) % self.interval.max(1)) <= 2 * jitter;
+        self.points = 1;
+        CHANGE
+    }
+
+    /// Returns what the repeat adds to the doubt.
+    fn add_repeat(&mut self, level: Level, time: u32) -> i8 {
+        let gap = time.saturating_sub(self.last);
+        if self.interval >= MIN_HEARTBEAT
+            && gap.abs_diff(self.interval) <= self.interval / JITTER_DIVISOR
+        {
+            if !self.has_heartbeat {
+                // The repeats so far were heartbeats, too.
+                self.points = 1;
+            }
+            self.last = time;
+            self.has_heartbeat = true;
+            return HEARTBEAT;
+        }
+        if self.has_heartbeat && gap > self.interval {
+            // The heartbeat was lost, or the sensor has restarted its timer at a change.
+            self.last = time;
+            return 0;
+        }
+
+        let is_first = self.points == 1;
+        self.points = self.points.saturating_add(1);
+        // A retransmission doesn't interrupt the heartbeat.
+        if !(self.has_heartbeat && is_first) {
+            self.last = time;
+            self.has_heartbeat = false;
+            self.interval = gap;
+        }
+        match level {
+            _ if is_first => 0,
+            Level::Ok => HEALTHY_REPEAT,
+            _ => OTHER_REPEAT,
+        }
+    }
+
+    /// True if the last level holds until the next point.
+    pub(super) fn holds(&self, shared: SharedRepeats, source: Description<'_>) -> bool {
+        // Regular steps prove nothing without repeats, and are expected with a heartbeat. A series
+        // with too few steps goes by those of the others, and so by their repeats.
+        let is_host = if source.own.cadence().is_sampled() || source.whole.cadence().is_sampled() {
+            self.last != 0
+        } else {
+            source.is_sampled && shared.has_repeats && !shared.are_sensors()
+        };
+        self.is_undoubted(shared) && !self.is_on_schedule && (self.has_heartbeat || !is_host)
     }
 
     /// True if the last level is still valid after this silence. It isn't for a log, or for a series
@@ -115,6 +190,6 @@ impl Repeats {
     }
 
     fn is_undoubted(&self, shared: SharedRepeats) -> bool {
-        self.doubt == 0 && (self.points >= FEW_POINTS || shared.doubt == 0)
+        self.doubt == MIN_DOUBT || (self.doubt <= 0 && !shared.are_logs())
     }
 }

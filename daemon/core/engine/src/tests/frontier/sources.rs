@@ -62,10 +62,16 @@ fn source(
     Source { name, silence, samples, max_delay: USUAL_DELAY }
 }
 
-/// One value every 10 seconds until `end`, which is bad within these minutes.
-fn samples(end: i64, bad: &[(i64, i64)]) -> Vec<(i64, i64)> {
+/// The time between two samples of a host.
+pub(super) const INTERVAL: i64 = 10;
+
+/// One value in each interval until `end`, which is bad within these minutes.
+pub(super) fn samples(end: i64, bad: &[(i64, i64)]) -> Vec<(i64, i64)> {
     let is_bad = |time| bad.iter().any(|(from, to)| (from * 60..to * 60).contains(&time));
-    (0..end).step_by(10).map(|time| (time, if is_bad(time) { 9 } else { 1 })).collect()
+    (0..end)
+        .step_by(INTERVAL as usize)
+        .map(|time| (time, if is_bad(time) { 9 } else { 1 }))
+        .collect()
 }
 
 /// Uneven times, beginning with this one.
@@ -86,6 +92,68 @@ pub(super) fn door() -> Source {
     source("a door", Silence::NoChange, changes)
 }
 
+/// Adds the values of a series that isn't judged.
+fn beside(
+    mut source: Source,
+    host: &'static str,
+    values: impl IntoIterator<Item = (i64, i64)>,
+) -> Source {
+    let sample = |(time, value)| Sample { host, result: "", time, arrival: time + 1, value };
+    source.samples.extend(values.into_iter().map(sample));
+    source
+}
+
+/// Doors that repeat a value now and then, and the logs and pods that resemble them.
+fn repeating() -> Vec<Source> {
+    use Silence::{NoChange, NoEvents, Unknown};
+    let door = |name, values: &[(i64, i64)]| source(name, NoChange, values.iter().copied());
+    let opens = |name| door(name, &[(40_000, 9)]);
+    let changes = [(5, 9), (65, 0), (900, 9), (930, 0)];
+    let heartbeats = || (0..8).map(|hour| (hour * 3_600, 0));
+    let twice = changes.into_iter().chain([(4_000, 9)]);
+    let twice = twice.flat_map(|(time, value)| [(time, value), (time + 2, value)]);
+    let slow = |name, values: &[(i64, i64)]| source(name, NoEvents, values.iter().copied());
+    let among_logs = |log| beside(beside(log, "b", lines(0, 9, 1)), "b2", lines(3, 9, 1));
+    let pod = source("a pod with a single sample", Unknown, [(600, 9)]);
+
+    vec![
+        door("a door that retransmits", &[(5, 9), (7, 9)]),
+        door("a door that reconnects while it's open", &[(5, 0), (900, 9), (960, 9)]),
+        door("a door that reconnects twice", &[(5, 9), (65, 0), (900, 9), (903, 9), (960, 9)]),
+        source("a door that sends everything twice", NoChange, twice),
+        source(
+            "a door with a heartbeat that retransmits",
+            NoChange,
+            heartbeats().chain([(26_000, 9), (26_002, 9)]),
+        ),
+        source(
+            "a door with a heartbeat that reconnects while it's closed",
+            NoChange,
+            heartbeats().chain([(25_500, 0), (26_000, 9)]),
+        ),
+        beside(
+            door("a new door that retransmits among heartbeats", &[(26_000, 9), (26_002, 9)]),
+            "b",
+            heartbeats(),
+        ),
+        beside(opens("a new door beside one that has repeated"), "b", [(5, 0), (9, 0)]),
+        beside(opens("a new door beside a chatty one"), "b", lines(0, 20, 0)),
+        beside(
+            beside(opens("a new door beside a quiet and a periodic one"), "b", changes),
+            "b2",
+            (100..140).map(|step| (step * 10, 0)),
+        ),
+        slow("a short log whose last request was slow", &[(1, 1), (9, 1), (11, 1), (700, 9)]),
+        slow(
+            "a log whose last two requests were slow",
+            &[(1, 1), (9, 1), (11, 1), (70, 9), (72, 9)],
+        ),
+        among_logs(slow("an endpoint whose only request was slow", &[(700, 9)])),
+        among_logs(slow("an endpoint with two slow requests", &[(3, 1), (700, 9), (704, 9)])),
+        beside(beside(pod, "b", [(0, 1), (10, 1)]), "b2", [(100, 1), (110, 1)]),
+    ]
+}
+
 pub(super) fn all() -> Vec<Source> {
     use Silence::{NoChange, NoEvents, Unknown};
     let host = |name, end, bad| source(name, Unknown, samples(end, bad));
@@ -104,7 +172,7 @@ pub(super) fn all() -> Vec<Source> {
     let flapping = [(2, 3), (5, 9), (10, 11), (12, 13), (14, 30)];
     let upload = |sample: &mut Sample| sample.arrival = (sample.time / 3_600 + 1) * 3_600;
 
-    vec![
+    let mut all = vec![
         log(),
         door(),
         pods,
@@ -120,6 +188,7 @@ pub(super) fn all() -> Vec<Source> {
         ),
         host("a host that is switched off while it's busy", 640, &[(10, 99)]),
         host("a host that is switched off while its alert is firing", 930, &[(10, 99)]),
+        host("a host that is switched off after one healthy sample", 910, &[(10, 15)]),
         host("a host that is switched off while it's recovering", 930, &[(10, 15)]),
         source("a failing host that is down for a while", Unknown, {
             samples(1_230, &[(5, 99)]).into_iter().filter(|(time, _)| !(600..900).contains(time))
@@ -131,5 +200,7 @@ pub(super) fn all() -> Vec<Source> {
             max_delay: 3_600 + USUAL_DELAY,
             ..change(host("an hourly upload", 7_200, &[(50, 59), (60, 70), (118, 120)]), &upload)
         },
-    ]
+    ];
+    all.extend(repeating());
+    all
 }

@@ -152,6 +152,7 @@ impl Evaluator {
             alert: self.as_if_firing(state, &id, tracker.level(), since),
             name: last.name.clone(),
             pending: pending.as_ref().and_then(|pending| pending.next()),
+            has_timer: pending.as_ref().is_some_and(|pending| pending.point.is_some()),
             kept_until: kept.as_ref().and_then(|kept| self.keeping_for(group)?.due(kept)),
             is_published: tracker.published() == tracker.level(),
             is_inhibited: self.is_inhibited(state),

@@ -114,7 +114,7 @@ impl Evaluator {
         let held = held_point(&tracked.slot)?;
         let series = SeriesKey::from_point(&held.point);
         let source = out.sources()?.describe(series, &held.point.name, &held.group)?;
-        let holds = tracked.repeats.holds(shared, source.is_sampled);
+        let holds = tracked.repeats.holds(shared, source);
         let is_kept = tracked.slot.as_ref().is_some_and(|state| state.kept.is_some());
         let may_complete = is_kept || (holds && silence.holds_values);
         if !may_complete {
