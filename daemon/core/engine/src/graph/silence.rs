@@ -2,10 +2,17 @@
 
 use model::{Duration, Group, Time};
 
-use super::{Graph, Limited, Out, Slot};
+use super::{Graph, Limited, Out, Slot, dispatch, first};
+use crate::message::Message;
 use crate::source::Sources;
 use crate::task::{NoTopics, TimeSlice, World};
 use crate::timers::{Basis, Timer};
+
+/// A message that an alert node has left until it is confirmed.
+pub(crate) struct Deferred {
+    node: usize,
+    message: Message,
+}
 
 impl Graph {
     /// The wall-clock time at which the frontier reaches the first timer of a group.
@@ -96,6 +103,39 @@ impl Out<'_> {
     /// True if the current message comes from [`Out::silence`].
     pub(crate) fn is_silence(&self) -> bool {
         self.context.limited == Some(Limited::Silence)
+    }
+
+    /// Emits a result to all nodes. If it `may_be_low` because its host has stopped reporting, an
+    /// alert hands it back instead of changing its level.
+    pub(crate) fn unconfirmed(
+        &mut self,
+        may_be_low: bool,
+        emit: impl FnOnce(&mut Self),
+    ) -> Vec<Deferred> {
+        self.context.deferred = may_be_low.then(Vec::new);
+        emit(self);
+        self.context.deferred.take().unwrap_or_default()
+    }
+
+    /// True if the current message comes from [`Out::unconfirmed`].
+    pub(crate) fn is_unconfirmed(&self) -> bool {
+        self.context.deferred.is_some()
+    }
+
+    /// Hands an unconfirmed message back.
+    pub(crate) fn defer(&mut self, message: Message) {
+        if let Some(deferred) = &mut self.context.deferred {
+            deferred.push(Deferred { node: self.info.id, message });
+        }
+    }
+
+    /// Gives alerts the messages that they have handed back.
+    pub(crate) fn confirm(&mut self, deferred: &[Deferred]) {
+        for Deferred { node, message } in deferred {
+            let slots = &mut self.tail[node - self.info.id - 1..];
+            let (alert, out) = first(slots, self.context, self.world);
+            dispatch(alert, out, message.borrowed());
+        }
     }
 
     /// True if an alert of this group is firing or pending in a later node.

@@ -1,7 +1,7 @@
 //! `query`: queries InfluxDB for a time range on a schedule, and emits a batch for each series.
 //!
 //! A query runs at its scheduled time, or when the frontier reaches the end of its range, whichever
-//! is later. A count that finds no rows may be zero: see [`empty_groups`].
+//! is later. A count that finds fewer rows or none may lack a host: see [`empty_groups`].
 //!
 //! A failed query counts as an error, and the next one runs on schedule, unless InfluxDB has an
 //! outage: see [`missed_queries`]. Only this node waits while a query is running. In a replay, the
@@ -18,8 +18,8 @@ mod statement;
 use model::{Batch, Duration, Str, Tags, Time};
 use tick::{ArgType, Signature, Value};
 
-pub(crate) use self::empty_groups::CountedGroups;
 use self::empty_groups::EmptyGroups;
+pub(crate) use self::empty_groups::{CountedGroups, Stop};
 use self::missed_queries::Recovery;
 pub use self::past_queries::{PastQueries, UserQuery};
 use self::schedule::Schedule;
@@ -358,9 +358,13 @@ impl RunningNode for QueryNode {
         out.ok(filled);
         out.set_scheduled(tick);
         let mut emit = |out: &mut Out<'_>| {
-            batches[..found].iter().for_each(|batch| self.emit(batch, out));
+            for batch in &batches[..found] {
+                let may_be_low = self.empty.is_active() && out.acts_on_silence();
+                let deferred = out.unconfirmed(may_be_low, |out| self.emit(batch, out));
+                self.empty.add_found(tick, batch, deferred, out);
+            }
             batches[found..].iter().for_each(|batch| out.filled(batch));
-            self.empty.handle_result(tick, &batches, &self.statement, out);
+            self.empty.handle_result(tick, &self.statement, out);
         };
         match in_gap {
             Some(sending) => out.with_sending(sending, emit),
@@ -386,11 +390,13 @@ impl RunningNode for QueryNode {
         }
     }
 
-    fn finish(&mut self, _: &mut Out<'_>) {
+    fn finish(&mut self, out: &mut Out<'_>) {
+        self.empty.give_up(out);
         self.next = Next::Never;
     }
 
-    fn suspend(&mut self, _: &mut Out<'_>) {
+    fn suspend(&mut self, out: &mut Out<'_>) {
+        self.empty.give_up(out);
         let is_held_back = self.is_held_back();
         self.next =
             self.next.tick().map_or(Next::Never, |tick| Next::Suspended { tick, is_held_back });

@@ -51,11 +51,7 @@ impl Plan {
                 }
             }
         }
-        let levels = alert.conditions.each_ref().map(|condition| {
-            let holds = |lambda: &tick::Lambda| holds_at_zero(&lambda.expr, &others) == Some(true);
-            condition.as_ref().is_some_and(holds)
-        });
-        Some((windows, levels))
+        Some((windows, levels_met_by_zero(alert, &others)))
     }
 
     /// The windows whose count or sum is in the output of a node. `is_totalled` is true if a later
@@ -70,6 +66,12 @@ impl Plan {
         let parents = node.parents().iter().map(|id| &self.nodes[*id]);
         parents.flat_map(|parent| self.totalled_windows(parent, is_totalled)).collect()
     }
+}
+
+/// For INFO, WARNING and CRITICAL: true if its condition [holds at zero](holds_at_zero).
+pub(super) fn levels_met_by_zero(alert: &Alert, others: &[String]) -> [bool; 3] {
+    let holds = |lambda: &tick::Lambda| holds_at_zero(&lambda.expr, others) == Some(true);
+    alert.conditions.each_ref().map(|condition| condition.as_ref().is_some_and(holds))
 }
 
 /// Evaluates a condition with zero for each name. Returns `None` if that says nothing, as for a

@@ -6,12 +6,14 @@
 use model::{Duration, Str};
 use tick::lambda::Reduction;
 
+use super::first_window::levels_met_by_zero;
 use super::tags::condition_of;
 use super::{Plan, PlannedNode};
 use crate::group::Grouping;
 use crate::node::Edge;
 use crate::node::alert::Alert;
 use crate::node::from::FromDefinition;
+use crate::node::query::QueryDefinition;
 use crate::node::rolling::Rolling;
 use crate::source::Sources;
 use crate::task::Settings;
@@ -233,6 +235,15 @@ impl Plan {
         let gets_batches = node.parents().iter().all(|id| self.nodes[*id].provides == Edge::Batch);
         let is_aggregate = gets_batches && node.definition.reading().is_some();
         is_aggregate || (PASSING.contains(&node.kind.label) && !node.has_stateful_lambda)
+    }
+
+    /// For INFO, WARNING and CRITICAL: true if a low result of a query raises this alert to that
+    /// level. Returns `None` unless it gets such results directly, and can judge one twice.
+    pub(crate) fn low_query_levels(&self, name: &str) -> Option<[bool; 3]> {
+        let node = self.node_named(name).filter(|node| !node.has_stateful_lambda)?;
+        let source = self.chain_before(node).find(|before| !self.passes_silence(before))?;
+        source.get::<QueryDefinition>()?;
+        Some(levels_met_by_zero(node.get()?, &[]))
     }
 
     /// Returns `None` if the results of this node for a time without points reach no alert.

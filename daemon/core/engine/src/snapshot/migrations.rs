@@ -17,7 +17,7 @@ use crate::last_seen::Seen;
 use crate::node::alert::{Repeats, SharedRepeats, WatchedGroups};
 use crate::node::clocks::Clocks;
 use crate::node::join::ShortSets;
-use crate::node::query::{CountedGroups, NextQuery};
+use crate::node::query::{CountedGroups, NextQuery, Stop};
 use crate::node::union::Pace;
 use crate::node::window::{FirstPeriod, Watches};
 use crate::order::{Lag, Laggards};
@@ -50,6 +50,7 @@ versioned! {
     SharedRepeats: "shared-repeats", [format_20::read_absent, format_21::read_shared_repeats];
     WatchedGroups: "watched-groups", [format_20::read_absent];
     CountedGroups: "counted-groups", [format_20::read_absent];
+    Stop: "stop", [format_20::read_absent];
     Laggards: "laggards", [format_20::read_absent];
     ShortSets: "short-sets", [format_20::read_absent];
     Cadence: "cadence", [format_20::read_cadence];

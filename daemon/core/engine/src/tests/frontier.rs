@@ -2,6 +2,7 @@
 //!
 //! The right alerts of each cell follow from the samples, without the engine.
 
+mod queries;
 mod reference;
 mod sources;
 
@@ -35,6 +36,8 @@ struct Site {
     /// The level of each event of host `a`, and when it was sent.
     sent: Vec<(Level, i64)>,
     outage: Range<i64>,
+    /// Queries for the last points of series fail.
+    refuses_last_points: bool,
 }
 
 impl Site {
@@ -43,7 +46,13 @@ impl Site {
         let plan = plan_of(kind, script, &BTreeMap::new()).expect(script);
         let mut bench = Bench::from_plan(&plan, settings).expect(script);
         bench.clock = START;
-        Self { bench, stored: Vec::new(), sent: Vec::new(), outage: 0..0 }
+        Self {
+            bench,
+            stored: Vec::new(),
+            sent: Vec::new(),
+            outage: 0..0,
+            refuses_last_points: false,
+        }
     }
 
     fn pass_until(&mut self, end: i64) {
@@ -81,7 +90,12 @@ impl Site {
         self.bench.drain();
         while let Some(token) = self.bench.open.pop() {
             let statement = self.bench.log.lines().rfind(|line| line.starts_with("query"));
-            let answer = Answer::Series(self.answer(statement.expect("a query is open")));
+            let statement = statement.expect("a query is open");
+            let answer = if self.refuses_last_points && statement.contains("SELECT *") {
+                Answer::Failed("timeout".into())
+            } else {
+                Answer::Series(self.answer(statement))
+            };
             self.bench.task.handle_answer(self.bench.clock, token, answer, &self.bench.topics);
             self.bench.drain();
         }

@@ -1,15 +1,16 @@
-//! Gives a zero to the groups that a query of counts and sums no longer finds.
+//! Decides what it means that a query of counts and sums finds fewer points for a group, or none.
 //!
-//! A group has no rows if its log is silent, or if none of its points matches. But it also has none if
-//! its host is down, and then its alert must stay as it is. The results don't tell these apart. So if
-//! a zero could change an alert, the node first asks for the last points of the group's series.
+//! A group has no rows if its log is silent, or if none of its points matches, and then it gets a
+//! zero. But it also has none if its host is down, and a lower result if the host went down within
+//! the range. Its alert must then stay as it is. The results don't tell these apart. So if a zero or
+//! a result could change an alert, the node first asks for the last points of the group's series.
 
 use model::{Batch, Duration, Fields, Group, Str, Time, Value};
 
 use super::select::Totals;
 use super::statement::{MAX_GROUPS, Statement};
 use crate::effect::{Answer, NodeRequest};
-use crate::graph::{Out, Sending};
+use crate::graph::{Deferred, Out, Sending};
 use crate::group::Groups;
 use crate::last_seen::SeriesKey;
 use crate::plan::SilenceReaders;
@@ -25,8 +26,15 @@ const POINTS_PER_SERIES: usize = 18;
 const LOOKBACK_PERIODS: i64 = 4;
 const MIN_LOOKBACK: Duration = Duration::from_secs(3_600);
 
-/// The most groups that one query asks about. The others have their turn after the next result.
+/// The most groups that one query asks about.
 const MAX_ASKED: usize = 100;
+
+/// The most groups with rows that the node asks about after one result. The rows of the others count
+/// as they are.
+const MAX_UNCONFIRMED: usize = 10 * MAX_ASKED;
+
+/// A range counts as whole if it lacks no more than its period divided by this.
+const MISSING_DIVISOR: i64 = 50;
 
 /// A group that has had no rows for this long is forgotten.
 const REMEMBERED: Duration = Duration::from_secs(7 * 24 * 3_600);
@@ -53,28 +61,67 @@ struct Counted {
     asked: Time,
     /// The same for the query that gave the first zero.
     zero_since: Option<Time>,
+    stop: Stop,
 }
 
-codec!(Counted { name, zeros, found, asked, zero_since });
+codec!(Counted { name, zeros, found, asked, zero_since, stop });
 
-/// An open query for the last points of some groups.
+/// Where the reports of a group had ended when the node last asked, if that was within the range.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Stop {
+    time: Option<Time>,
+}
+
+codec!(
+    #[versioned]
+    Stop { time }
+);
+
+impl Counted {
+    /// True if the group's host has stopped reporting before the end of a range. `latest` is the
+    /// series of the group that has reported last.
+    fn is_down(&mut self, latest: Option<&LastReport<'_>>, (start, end): (Time, Time)) -> bool {
+        let tolerance = Duration(end.since(start).0 / MISSING_DIVISOR);
+        let has_stopped =
+            |last: &&LastReport<'_>| last.is_sampled && end.since(last.next) > tolerance;
+        let time = latest.filter(has_stopped).map(|last| last.time);
+        // A host whose points are always late misses the end of every range, but it moves on.
+        let has_moved_on = self.stop.time.is_some() && self.stop.time < time;
+        self.stop = Stop { time };
+        time.is_some() && !has_moved_on
+    }
+}
+
+/// A group whose alerts depend on whether its host is down.
+struct Suspect {
+    group: Group,
+    /// What its alerts have handed back. It's empty if the group had no rows.
+    deferred: Vec<Deferred>,
+}
+
+/// An open query for the last points of the first [`MAX_ASKED`] suspects.
+#[derive(Clone, Copy)]
 struct Question {
-    /// The scheduled time of the query that has found no rows.
+    /// The scheduled time of the query whose result is in doubt.
     tick: Time,
     sending: Sending,
-    groups: Vec<Group>,
 }
 
 pub(super) struct EmptyGroups {
-    /// `None` if the node gives no zeros.
+    /// `None` if the node takes all results as they are.
     rule: Option<(Totals, SilenceReaders)>,
     pub(super) counted: CountedGroups,
+    suspects: Vec<Suspect>,
     question: Option<Question>,
 }
 
 impl EmptyGroups {
     pub(super) fn new(rule: Option<(Totals, SilenceReaders)>) -> Self {
-        Self { rule, counted: CountedGroups::default(), question: None }
+        Self { rule, counted: CountedGroups::default(), suspects: Vec::new(), question: None }
+    }
+
+    pub(super) fn is_active(&self) -> bool {
+        self.rule.is_some()
     }
 
     /// True if the node's open request is one for [`Self::handle_answer`].
@@ -82,26 +129,61 @@ impl EmptyGroups {
         self.question.is_some()
     }
 
-    /// Takes the result of the query at `tick`, after it was emitted.
-    pub(super) fn handle_result(
+    /// Takes the rows of a group in the query at `tick`, and what its alerts have handed back.
+    pub(super) fn add_found(
         &mut self,
         tick: Time,
-        batches: &[Batch],
+        batch: &Batch,
+        deferred: Vec<Deferred>,
+        out: &mut Out<'_>,
+    ) {
+        let Some(row) = batch.points.last().filter(|_| self.is_active()) else { return };
+        let groups = &mut self.counted.groups;
+        if groups.len() >= MAX_GROUPS && groups.get(&batch.group).is_none() {
+            return out.confirm(&deferred);
+        }
+        let counted = groups.entry(&batch.group, || Counted {
+            name: batch.name.clone(),
+            zeros: row.fields.iter().map(|(name, _)| (name.clone(), Value::Float(0.0))).collect(),
+            found: tick,
+            asked: tick,
+            zero_since: None,
+            stop: Stop::default(),
+        });
+        counted.found = tick;
+        counted.asked = tick;
+        counted.zero_since = None;
+
+        if deferred.is_empty() || self.suspects.len() >= MAX_UNCONFIRMED {
+            counted.stop = Stop::default();
+            out.confirm(&deferred);
+        } else {
+            self.suspects.push(Suspect { group: batch.group.clone(), deferred });
+        }
+    }
+
+    /// Call this once all rows of the query at `tick` have been added.
+    pub(super) fn handle_result(&mut self, tick: Time, statement: &Statement, out: &mut Out<'_>) {
+        let Some((_, readers)) = self.rule else { return };
+        if out.acts_on_silence() {
+            self.add_missing(tick, readers, statement, out);
+        }
+        self.ask(Question { tick, sending: out.sending() }, statement, out);
+    }
+
+    /// Handles the groups without rows. Those beyond [`MAX_ASKED`] have their turn after the next
+    /// result.
+    fn add_missing(
+        &mut self,
+        tick: Time,
+        readers: SilenceReaders,
         statement: &Statement,
         out: &mut Out<'_>,
     ) {
-        let Some((_, readers)) = self.rule else { return };
-        for batch in batches {
-            self.add_found(tick, batch);
-        }
-        if !out.acts_on_silence() {
-            return;
-        }
-
         let missing = self.counted.groups.iter().filter(|(_, counted)| counted.found != tick);
         let missing: Vec<_> =
             missing.map(|(group, counted)| (group.clone(), counted.clone())).collect();
-        let mut groups = Vec::new();
+        let limit = self.suspects.len() + MAX_ASKED;
         for (group, Counted { found, asked, zero_since, .. }) in missing {
             let may_fire = readers.has_lower_limit && group.tags().is_empty();
             if zero_since.is_some() {
@@ -109,94 +191,106 @@ impl EmptyGroups {
             } else if !(may_fire || out.has_active_alert(&group)) || tick.since(found) > REMEMBERED
             {
                 self.counted.groups.remove(&group);
-            } else if groups.len() < MAX_ASKED && tick.since(asked) >= asked.since(found) {
+            } else if self.suspects.len() < limit && tick.since(asked) >= asked.since(found) {
                 // The longer a host is away, the less often the node asks.
-                groups.push(group);
+                self.suspects.push(Suspect { group, deferred: Vec::new() });
             }
-        }
-        self.ask(Question { tick, sending: out.sending(), groups }, statement, out);
-    }
-
-    fn add_found(&mut self, tick: Time, batch: &Batch) {
-        let groups = &mut self.counted.groups;
-        if let Some(counted) = groups.get_mut(&batch.group) {
-            counted.found = tick;
-            counted.asked = tick;
-            counted.zero_since = None;
-        } else if let Some(row) = batch.points.last().filter(|_| groups.len() < MAX_GROUPS) {
-            let zeros =
-                row.fields.iter().map(|(name, _)| (name.clone(), Value::Float(0.0))).collect();
-            let name = batch.name.clone();
-            groups.entry(&batch.group, || Counted {
-                name,
-                zeros,
-                found: tick,
-                asked: tick,
-                zero_since: None,
-            });
         }
     }
 
     fn ask(&mut self, question: Question, statement: &Statement, out: &mut Out<'_>) {
+        let groups = || self.suspects.iter().take(MAX_ASKED).map(|suspect| &suspect.group);
         let mut first = None;
-        for group in &question.groups {
+        for group in groups() {
             if let Some(counted) = self.counted.groups.get_mut(group) {
                 counted.asked = question.tick;
                 first = Some(counted.found.min(first.unwrap_or(counted.found)));
             }
         }
+        self.question = first.map(|_| question);
         let Some((start, end)) = first.map(|found| statement.range(found)) else { return };
 
         let lookback = Duration(end.since(start).0.saturating_mul(LOOKBACK_PERIODS));
         let start = start.minus(lookback.max(MIN_LOOKBACK));
         let (_, stop) = statement.range(question.tick);
-        let tags: Option<Vec<_>> = question.groups.iter().map(tag_condition).collect();
+        let tags: Option<Vec<_>> = groups().map(tag_condition).collect();
         let tags = tags.map_or_default(|all| format!("({}) AND ", all.join(" OR ")));
         let condition = format!("{tags}time >= '{start}' AND time < '{stop}'");
         let query = statement.last_points(&condition, POINTS_PER_SERIES);
         out.request(NodeRequest::Query(Box::new(query)));
-        self.question = Some(question);
     }
 
-    /// Gives the groups that were asked about their first zero, unless their host is down.
+    /// Gives the groups that were asked about their rows or their first zero, unless their host is
+    /// down.
     pub(super) fn handle_answer(
         &mut self,
         answer: Answer,
         statement: &Statement,
         out: &mut Out<'_>,
     ) {
-        let Some(Question { tick, sending, groups }) = self.question.take() else { return };
-        let Some((totals, _)) = self.rule else { return };
+        let Some(question) = self.question else { return };
         let series = match answer {
             Answer::Series(series) => series,
             Answer::Failed(why) => {
-                return out.error(format_args!("failed to check why a group has no rows: {why}"));
+                out.error(format_args!("failed to check whether a host has stopped: {why}"));
+                return self.give_up(out);
             }
-            Answer::Http { .. } | Answer::Replicas(_) => return,
+            Answer::Http { .. } | Answer::Replicas(_) => return self.give_up(out),
         };
 
         let described = describe(&series);
-        for group in groups {
-            let Some(counted) = self.counted.groups.get_mut(&group) else { continue };
-            let (start, end) = statement.range(counted.found);
-            let is_own = |last: &&LastReport<'_>| {
-                let has = |(key, value): &(Str, Str)| {
-                    last.series.tags.get(key).map_or("", |own| own) == &**value
-                };
-                last.time >= start
-                    && last.series.name == counted.name
-                    && group.tags().iter().all(has)
-            };
-            let own = || described.iter().filter(is_own);
-            let has_stopped = own().any(|last| last.is_sampled && last.time < end);
-            // A health check with its result in a tag goes on in another series.
-            let goes_on = totals == Totals::OnlyCounts
-                && !group.tags().is_empty()
-                && own().any(|last| last.time >= end);
-            if own().next().is_some() && (goes_on || !has_stopped) {
-                counted.zero_since = Some(tick);
-                out.with_sending(sending, |out| self.emit_zero(&group, tick, statement, out));
+        let asked: Vec<_> = self.suspects.drain(..MAX_ASKED.min(self.suspects.len())).collect();
+        out.set_scheduled(question.tick);
+        out.with_sending(question.sending, |out| {
+            for suspect in asked {
+                self.decide(&suspect, question.tick, &described, statement, out);
             }
+        });
+        self.ask(question, statement, out);
+    }
+
+    /// Lets the rows count as they are, because the open question gets no answer.
+    pub(super) fn give_up(&mut self, out: &mut Out<'_>) {
+        let Some(Question { tick, sending }) = self.question.take() else { return };
+        out.set_scheduled(tick);
+        for Suspect { deferred, .. } in self.suspects.drain(..) {
+            out.with_sending(sending, |out| out.confirm(&deferred));
+        }
+    }
+
+    fn decide(
+        &mut self,
+        Suspect { group, deferred }: &Suspect,
+        tick: Time,
+        described: &[LastReport<'_>],
+        statement: &Statement,
+        out: &mut Out<'_>,
+    ) {
+        let Some(counted) = self.counted.groups.get_mut(group) else { return };
+        let (start, end) = statement.range(counted.found);
+        let is_own = |last: &&LastReport<'_>| {
+            let has = |(key, value): &(Str, Str)| {
+                last.series.tags.get(key).map_or("", |own| own) == &**value
+            };
+            last.time >= start && last.series.name == counted.name && group.tags().iter().all(has)
+        };
+        let own: Vec<_> = described.iter().filter(is_own).collect();
+        let latest = own.iter().copied().max_by_key(|last| last.time);
+        if counted.is_down(latest, statement.range(tick)) {
+            return;
+        }
+        if !deferred.is_empty() {
+            return out.confirm(deferred);
+        }
+
+        let has_stopped = own.iter().any(|last| last.is_sampled && last.time < end);
+        // A health check with its result in a tag goes on in another series.
+        let goes_on = matches!(self.rule, Some((Totals::OnlyCounts, _)))
+            && !group.tags().is_empty()
+            && own.iter().any(|last| last.time >= end);
+        if !own.is_empty() && (goes_on || !has_stopped) {
+            counted.zero_since = Some(tick);
+            self.emit_zero(group, tick, statement, out);
         }
     }
 
@@ -227,6 +321,8 @@ fn tag_condition(group: &Group) -> Option<String> {
 struct LastReport<'a> {
     series: &'a Series,
     time: Time,
+    /// When its next point was due, if it is sampled.
+    next: Time,
     is_sampled: bool,
 }
 
@@ -243,8 +339,9 @@ fn describe(all: &[Series]) -> Vec<LastReport<'_>> {
     let ungrouped = Group::none();
     let reports = keys().filter_map(|(key, series)| {
         let time = series.points.iter().map(|point| point.time).max()?;
-        let is_sampled = sources.describe(key, &series.name, &ungrouped)?.is_sampled;
-        Some(LastReport { series, time, is_sampled })
+        let source = sources.describe(key, &series.name, &ungrouped)?;
+        let next = time.plus(source.own.cadence().usual_step());
+        Some(LastReport { series, time, next, is_sampled: source.is_sampled })
     });
     reports.collect()
 }

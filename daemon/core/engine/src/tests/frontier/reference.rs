@@ -2,7 +2,7 @@
 
 use alert::Level;
 
-use super::sources::{Sample, Silence, Source};
+use super::sources::{INTERVAL, Sample, Silence, Source};
 
 /// The duration of `for` and `keepFor`, and the period of windows and queries.
 const WAIT: i64 = 120;
@@ -84,9 +84,12 @@ impl Rule {
             let within = samples.iter().filter(|sample| (end - PERIOD..end).contains(&sample.time));
             let bad = within.clone().filter(|sample| sample.is_bad()).count();
             let is_empty = within.count() == 0;
-            // The end of a host's last window is unknown. A query has always returned its beginning.
-            let is_known =
-                silence == Silence::NoEvents || (!is_empty && (end <= last || self == Self::Query));
+            // The end of a host's last window is unknown. A query returns its beginning, which can
+            // only prove that the count is too high.
+            let is_whole = end <= if self == Self::Query { last + INTERVAL } else { last };
+            let is_known = silence == Silence::NoEvents
+                || (!is_empty && is_whole)
+                || (self == Self::Query && bad > 3);
             match self {
                 Self::Max => (is_known && !is_empty).then_some((end, bad > 0)),
                 _ => is_known.then_some((end, bad > 3)),

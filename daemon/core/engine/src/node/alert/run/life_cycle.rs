@@ -36,7 +36,7 @@ use model::{Duration, Time};
 
 use super::{Evaluator, Subject};
 use crate::graph::{Doubt, Out};
-use crate::message::PointView;
+use crate::message::{Message, PointView};
 use crate::node::alert::conditions::Judgement;
 use crate::node::alert::judged_values::ValueLog;
 use crate::node::alert::level_tracker::LevelChange;
@@ -118,6 +118,10 @@ impl Evaluator {
             self.gain_tags(state, point, out);
         }
         if !self.admits(current, level, subject, out) || ignores_silence(state, level, point, out) {
+            return None;
+        }
+        if out.is_unconfirmed() && self.needs_confirmation(state, level, point) {
+            defer(subject, out);
             return None;
         }
 
@@ -213,6 +217,17 @@ impl Evaluator {
         true
     }
 
+    /// True if a query's result may change the level only because its host has stopped reporting.
+    /// Like a zero, a low result can always raise the level of a rule without groups.
+    #[cold]
+    fn needs_confirmation(&self, state: &AlertState, judged: Level, point: PointView<'_>) -> bool {
+        self.low_query_levels.is_some_and(|low| match judged.cmp(&state.tracker.level()) {
+            Ordering::Less => state.kept.is_none(),
+            Ordering::Equal => false,
+            Ordering::Greater => low[judged as usize - 1] && !point.group.tags().is_empty(),
+        })
+    }
+
     /// Records the alert's new level, along with the tags and values of its data.
     fn record(
         &self,
@@ -254,4 +269,13 @@ fn ignores_silence(state: &AlertState, judged: Level, point: PointView<'_>, out:
             Ordering::Equal => state.pending.is_none() && state.kept.is_none(),
             Ordering::Greater => !point.group.tags().is_empty(),
         }
+}
+
+#[cold]
+fn defer(Subject { point, batch, .. }: Subject<'_>, out: &mut Out<'_>) {
+    let message = match batch {
+        Some(batch) => Message::Batch(batch.clone()),
+        None => Message::Point(out.new_point(point.name, point.group, point.to_batch_point())),
+    };
+    out.defer(message);
 }
