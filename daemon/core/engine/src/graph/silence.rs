@@ -55,12 +55,10 @@ impl Graph {
     /// Sets all timers anew, after the nodes or the sources have got another state.
     pub(crate) fn reset_timers(&mut self, now: Time) {
         self.context.timers = <_>::default();
-        if self.context.sources.is_some() {
-            self.context.now = now;
-            for id in 0..self.slots.len() {
-                let (node, mut out) = self.node(id, &NoTopics);
-                node.set_timers(&mut out);
-            }
+        self.context.now = now;
+        for id in 0..self.slots.len() {
+            let (node, mut out) = self.node(id, &NoTopics);
+            node.set_timers(&mut out);
         }
     }
 

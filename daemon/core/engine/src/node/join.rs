@@ -3,13 +3,14 @@
 //! Within a group, messages with the same (rounded) time form *sets* with one slot per input. A set
 //! is emitted when it is complete, or when every input has moved past its time. In that case the
 //! missing fields are filled, or the set is dropped. A silent input therefore holds the others
-//! back, up to a limit, unless it has [`barriers`]. With `on`, inputs grouped by more tags are
-//! matched with inputs grouped by exactly those tags.
+//! back, up to a limit, unless it has [`barriers`] or the join [fills](silence) it. With `on`, inputs
+//! grouped by more tags are matched with inputs grouped by exactly those tags.
 
 mod barriers;
 mod matching;
 mod merge;
 mod short_sets;
+mod silence;
 mod stalled;
 mod waiting;
 
@@ -23,9 +24,13 @@ use self::barriers::Barriers;
 use self::matching::Matching;
 use self::merge::Merger;
 pub(crate) use self::short_sets::ShortSets;
+pub(crate) use self::silence::Progress;
+use self::silence::Silence;
 pub use self::stalled::StalledInput;
+use self::waiting::Waiting;
 use super::clocks::Clocks;
 use super::{NodeDefinition, NodeKind, Property, RunningNode, StartContext, prefixes};
+use crate::ClockStep;
 use crate::graph::{Doubt, Out};
 use crate::group::Groups;
 use crate::message::{GroupedPoint, Message};
@@ -33,6 +38,8 @@ use crate::plan::Ordering;
 use crate::size::Measurement;
 use crate::snapshot::SavedFields;
 use crate::snapshot::codec::{Codec as _, Decoded, Decoder, codec};
+use crate::task::DropReason;
+use crate::timers::Timer;
 
 /// Messages held back for a silent input. Beyond this, the group that grows emits its incomplete
 /// sets, and an error is counted.
@@ -122,6 +129,7 @@ impl NodeDefinition for Join {
             matching: (!self.on.is_empty())
                 .then(|| Matching::new(&self.on, self.inputs, start.lateness())),
             barriers: self.barriers(start),
+            silence: Silence::new(self, start),
             groups: Groups::default(),
             held: 0,
             doubts: vec![Doubt::None; self.inputs],
@@ -197,12 +205,12 @@ impl Pending {
         self.heads[input] = Some(time);
     }
 
-    /// Takes the oldest set if it is complete, if every input has moved past its time, or if
-    /// `force`. The flag is true if the caller should go on to the next set.
-    fn pop(&mut self, force: bool, barriers: &Barriers) -> Option<(Time, Set, bool)> {
+    /// Takes the oldest set if it is complete, if every input has moved past its time, or if it
+    /// is no later than `until`. The flag is true if the caller should go on to the next set.
+    fn pop(&mut self, until: Option<Time>, barriers: &Barriers) -> Option<(Time, Set, bool)> {
         let mut oldest = self.times.first_entry()?;
         let time = *oldest.key();
-        let passed = force || barriers.low_mark(&self.heads) > Some(time);
+        let passed = Some(time) <= until || barriers.low_mark(&self.heads) > Some(time);
         let TimeSlot { sets, filled } = oldest.get_mut();
         let set = sets.pop_front_if(|set| passed || set.len() == set.slots.len())?;
         filled.iter_mut().for_each(|filled| *filled = filled.saturating_sub(1));
@@ -220,6 +228,7 @@ struct JoinNode {
     merger: Merger,
     matching: Option<Matching>,
     barriers: Barriers,
+    silence: Option<Silence>,
     groups: Groups<Pending>,
     held: usize,
     /// The doubt in the last message of each input.
@@ -259,7 +268,26 @@ impl JoinNode {
         out.input() == 0 && self.clocks.begin_following(group, time, other_span, out)
     }
 
-    fn receive(&mut self, group: &Group, time: Time, message: Message, out: &mut Out<'_>) {
+    /// Returns false if the data comes too late for its set.
+    fn receive(&mut self, group: &Group, time: Time, message: Message, out: &mut Out<'_>) -> bool {
+        let Some(silence) = &mut self.silence else {
+            self.collect(group, time, message, out);
+            return true;
+        };
+        let is_late = silence.is_late(group, time, out);
+        silence.add(group, time, out);
+        let on = self.matching.as_mut().map(|matching| matching.on(group)).filter(|on| on != group);
+        if let Some(on) = &on {
+            silence.add(on, time, out);
+        }
+        if !is_late {
+            self.collect(group, time, message, out);
+        }
+        self.set_timer(on.as_ref().unwrap_or(group), out);
+        !is_late
+    }
+
+    fn collect(&mut self, group: &Group, time: Time, message: Message, out: &mut Out<'_>) {
         let time = time.round(self.join.tolerance);
         if out.is_short() {
             self.short_sets.add(group, time);
@@ -295,18 +323,53 @@ impl JoinNode {
         let pending = self.groups.entry(&group, || Pending::new(self.join.inputs));
         pending.insert(time, input, message);
         self.held += 1;
-        self.emit_ready(&group, out);
+        self.emit_ready(&group, None, out);
     }
 
-    fn emit_ready(&mut self, group: &Group, out: &mut Out<'_>) {
+    /// The time of the oldest data that waits in a group, and the timer that fills it. With `on`,
+    /// the group is one of those tags.
+    fn next_fill(&self, group: &Group, out: &Out<'_>) -> Option<(Time, Timer)> {
+        let time = match &self.matching {
+            Some(matching) => matching.oldest(group)?,
+            None => *self.groups.get(group)?.times.first_key_value()?.0,
+        };
+        Some((time, self.silence.as_ref()?.timer(group, time, out)?))
+    }
+
+    fn set_timer(&self, group: &Group, out: &mut Out<'_>) {
+        out.set_timer(group, self.next_fill(group, out).map(|(_, timer)| timer));
+    }
+
+    /// Stops waiting for the data of a group up to this time.
+    fn fill(&mut self, group: &Group, time: Time, out: &mut Out<'_>) {
+        let mut groups = Vec::new();
+        match &mut self.matching {
+            None => groups.push(group.clone()),
+            Some(matching) => {
+                for Waiting { arrival, is_sent, .. } in matching.give_up(group, time) {
+                    groups.push(arrival.group.clone());
+                    if !is_sent {
+                        self.insert(arrival, out);
+                    }
+                }
+            }
+        }
+        for group in &groups {
+            self.silence.iter_mut().for_each(|silence| silence.note_filled(group, time));
+            self.emit_ready(group, Some(time), out);
+        }
+    }
+
+    /// The sets up to `until` are emitted even if they are incomplete.
+    fn emit_ready(&mut self, group: &Group, mut until: Option<Time>, out: &mut Out<'_>) {
         let Some(pending) = self.groups.get_mut(group) else { return };
-        let force = self.held > MAX_HELD;
-        if force {
+        if self.held > MAX_HELD {
+            until = Some(Time(i64::MAX));
             out.error(format_args!(
                 "an input has stopped sending data: {MAX_HELD} messages are waiting for it"
             ));
         }
-        while let Some((time, set, go_on)) = pending.pop(force, &self.barriers) {
+        while let Some((time, set, go_on)) = pending.pop(until, &self.barriers) {
             self.held -= set.len();
             let is_short = self.short_sets.includes(group, time, self.matching.as_mut());
             out.with_short(is_short, |out| self.merger.emit(&set, time, group, out));
@@ -322,6 +385,7 @@ impl RunningNode for JoinNode {
         self.groups.measure(measurement);
         self.clocks.measure(measurement);
         self.short_sets.measure(measurement);
+        self.silence.iter().for_each(|silence| silence.progress.measure(measurement));
         self.matching.iter().for_each(|matching| matching.measure(measurement));
     }
 
@@ -333,6 +397,7 @@ impl RunningNode for JoinNode {
             Box::new(matching),
             Box::new(self.clocks.clone()),
             Box::new(self.short_sets.clone()),
+            Box::new(self.silence.as_ref().map_or_default(|silence| silence.progress.clone())),
         ]
     }
 
@@ -345,6 +410,10 @@ impl RunningNode for JoinNode {
         }
         self.clocks = from.read()?;
         self.short_sets = from.read()?;
+        let progress: Progress = from.read()?;
+        if let Some(silence) = &mut self.silence {
+            silence.progress = progress;
+        }
         Ok(())
     }
 
@@ -356,11 +425,11 @@ impl RunningNode for JoinNode {
         }
         let pending = if out.timing().is_late() { self.groups.get(&point.group) } else { None };
         let emitted = pending.and_then(|pending| pending.emitted);
-        if emitted.is_some_and(|emitted| time.round(self.join.tolerance) < emitted) {
+        if emitted.is_some_and(|emitted| time.round(self.join.tolerance) < emitted)
+            || !self.receive(&point.group, time, Message::Point(point.clone()), out)
+        {
             out.report_late(point.view());
-            return;
         }
-        self.receive(&point.group, time, Message::Point(point.clone()), out);
     }
 
     fn batch(&mut self, batch: &Batch, out: &mut Out<'_>) {
@@ -368,7 +437,9 @@ impl RunningNode for JoinNode {
             out.report_ahead(&batch.name, batch.group.tags(), batch.tmax);
             return;
         }
-        self.receive(&batch.group, batch.tmax, Message::Batch(batch.clone()), out);
+        if !self.receive(&batch.group, batch.tmax, Message::Batch(batch.clone()), out) {
+            out.report_dropped(DropReason::Late, &batch.name, batch.group.tags(), batch.tmax);
+        }
     }
 
     fn barrier(&mut self, group: &Group, time: Time, out: &mut Out<'_>) {
@@ -376,8 +447,28 @@ impl RunningNode for JoinNode {
         let rounded = time.round(self.join.tolerance);
         self.release_unmatched(group, input, rounded, out);
         self.groups.entry(group, || Pending::new(self.join.inputs)).heads[input] = Some(rounded);
-        self.emit_ready(group, out);
+        self.emit_ready(group, None, out);
         out.barrier(group, time);
+    }
+
+    fn pass_silence(&mut self, group: &Group, due: Time, out: &mut Out<'_>) {
+        let doubt = self.doubts.iter().copied().max().unwrap_or_default();
+        while let Some((time, timer)) = self.next_fill(group, out)
+            && timer.due <= due
+        {
+            out.with_doubt(doubt, |out| self.fill(group, time, out));
+        }
+        self.set_timer(group, out);
+    }
+
+    fn set_timers(&mut self, out: &mut Out<'_>) {
+        for (group, _) in self.silence.iter().flat_map(|silence| silence.progress.groups.iter()) {
+            self.set_timer(group, out);
+        }
+    }
+
+    fn clock_stepped(&mut self, step: ClockStep) {
+        self.silence.iter_mut().for_each(|silence| silence.clock_stepped(step.by));
     }
 
     fn delete_group(&mut self, group: &Group, out: &mut Out<'_>) {
@@ -390,6 +481,9 @@ impl RunningNode for JoinNode {
         }
         self.clocks.remove(group);
         self.short_sets.remove(group);
+        if let Some(silence) = &mut self.silence {
+            silence.progress.groups.remove(group);
+        }
         out.delete_group(group);
     }
 

@@ -25,8 +25,7 @@ impl Plan {
                 .renamed_field(node)
                 .into_iter()
                 .chain(in_template)
-                .chain(self.useless_expiry(node))
-                .chain(self.join_without_barrier(node));
+                .chain(self.useless_expiry(node));
             found.extend(texts.map(|text| (node.pos.line, text)));
         }
         found.sort();

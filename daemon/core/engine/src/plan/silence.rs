@@ -1,6 +1,6 @@
 //! Decides which nodes act when a group's next point doesn't come.
 //!
-//! A window or an alert does so if the nodes before it pass on the series of the task's input, so
+//! A window, a join or an alert does so if the nodes before it pass on the series of the task's input, so
 //! that [`Sources`] describes them. After a `barrier`, the script has decided what silence means.
 
 use model::{Duration, Str};
@@ -13,6 +13,7 @@ use crate::group::Grouping;
 use crate::node::Edge;
 use crate::node::alert::Alert;
 use crate::node::from::FromDefinition;
+use crate::node::join::Join;
 use crate::node::query::QueryDefinition;
 use crate::node::rolling::Rolling;
 use crate::source::Sources;
@@ -54,6 +55,17 @@ pub(crate) struct WindowSilence {
     pub(crate) readers: Option<SilenceReaders>,
 }
 
+/// When the data on an input of an outer join is complete.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum JoinInput {
+    /// It has points as they arrive.
+    Points,
+    /// It has the results of a window that closes without points. One may come again, corrected.
+    Windows,
+    /// A node holds its data until the next point, or a barrier decides.
+    Other,
+}
+
 /// The alerts that get the results of a node for a time without points.
 #[derive(Clone, Copy)]
 pub(crate) struct SilenceReaders {
@@ -85,8 +97,7 @@ impl Plan {
     }
 
     fn follows_series(&self, node: &PlannedNode) -> bool {
-        let is_passing = |label| HOLDING.contains(&label) || FOLLOWING.contains(&label);
-        self.chain_before(node).all(|before| is_passing(before.kind.label))
+        self.chain_before(node).all(passes_series)
             && self.chain_before(node).last().is_some_and(|root| root.kind.label == "stream")
     }
 
@@ -130,12 +141,16 @@ impl Plan {
             && self.accepts_corrections(node)
     }
 
-    /// True if a second, more complete result of a node does no harm. It would in a total or a join.
+    /// True if a second, more complete result of a node does no harm. It would in a total or an
+    /// inner join. An outer join drops it, because it can't wait for a point.
     fn accepts_corrections(&self, node: &PlannedNode) -> bool {
         let mut links = node.children.to_vec();
         while let Some(link) = links.pop() {
             let later = &self.nodes[link.node];
-            if !self.passes_silence(later) && !OUTPUTS.contains(&later.kind.label) {
+            if later.get().is_some_and(Join::is_outer) {
+                continue;
+            }
+            if !self.passes_corrections(later) {
                 return false;
             }
             if later.get::<Alert>().is_none() {
@@ -143,6 +158,26 @@ impl Plan {
             }
         }
         true
+    }
+
+    fn passes_corrections(&self, node: &PlannedNode) -> bool {
+        self.passes_silence(node) || OUTPUTS.contains(&node.kind.label)
+    }
+
+    pub(crate) fn join_inputs(&self, name: &str) -> Box<[JoinInput]> {
+        let describe = |id: &usize| {
+            let last = &self.nodes[*id];
+            let mut chain = std::iter::once(last).chain(self.chain_before(last));
+            let source = chain.find(|node| !self.passes_corrections(node));
+            if passes_series(last) && self.follows_series(last) {
+                JoinInput::Points
+            } else if source.is_some_and(|node| self.closes_without_points(node)) {
+                JoinInput::Windows
+            } else {
+                JoinInput::Other
+            }
+        };
+        self.node_named(name).into_iter().flat_map(PlannedNode::parents).map(describe).collect()
     }
 
     pub(crate) fn window_silence(&self, name: &str) -> Option<WindowSilence> {
@@ -263,4 +298,9 @@ impl Plan {
         }
         readers
     }
+}
+
+/// True if a node emits each point of a series at once, or not at all.
+fn passes_series(node: &PlannedNode) -> bool {
+    HOLDING.contains(&node.kind.label) || FOLLOWING.contains(&node.kind.label)
 }

@@ -16,7 +16,7 @@ use crate::column::Cells;
 use crate::last_seen::Seen;
 use crate::node::alert::{Repeats, SharedRepeats, WatchedGroups};
 use crate::node::clocks::Clocks;
-use crate::node::join::ShortSets;
+use crate::node::join::{Progress, ShortSets};
 use crate::node::query::{CountedGroups, NextQuery, Stop};
 use crate::node::union::Pace;
 use crate::node::window::{FirstPeriod, Watches};
@@ -53,6 +53,7 @@ versioned! {
     Stop: "stop", [format_20::read_absent];
     Laggards: "laggards", [format_20::read_absent];
     ShortSets: "short-sets", [format_20::read_absent];
+    Progress: "join-progress", [format_20::read_absent];
     Cadence: "cadence", [format_20::read_cadence];
     Pace: "pace", [format_20::read_pace];
     Cells: "cells", [format_20::read_cells];

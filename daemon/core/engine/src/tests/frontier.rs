@@ -2,6 +2,7 @@
 //!
 //! The right alerts of each cell follow from the samples, without the engine.
 
+mod joins;
 mod queries;
 mod reference;
 mod sources;

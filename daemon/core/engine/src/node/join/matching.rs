@@ -13,7 +13,7 @@ use model::{Duration, Group, Str, Time};
 
 use super::barriers::Barriers;
 use super::stalled::{StalledInput, first_after};
-use super::waiting::Specific;
+use super::waiting::{Specific, Waiting};
 use super::{Arrival, MAX_HELD};
 use crate::group::{Grouper, Grouping, Groups};
 use crate::size::Measurement;
@@ -183,6 +183,20 @@ impl Matching {
             }
         }
         out
+    }
+
+    /// The time of the oldest specific data in a group of the `on` tags.
+    pub(super) fn oldest(&self, on: &Group) -> Option<Time> {
+        self.state.groups.get(on)?.specific.first_after(None)
+    }
+
+    /// Removes the specific data of the [oldest](Self::oldest) time, and returns it.
+    pub(super) fn give_up(&mut self, on: &Group, time: Time) -> Vec<Waiting> {
+        let Some(state) = self.state.groups.get_mut(on) else { return Vec::new() };
+        let waiting = state.specific.at(time).map(|waiting| waiting.clone()).collect();
+        state.received.remove(&time);
+        self.state.held -= state.specific.remove(time);
+        waiting
     }
 
     /// Deletes a group. `all` also resets the marks of all other groups.
