@@ -196,6 +196,32 @@ fn the_id_of_an_alert_tells_why_someone_was_paged() {
 }
 
 #[test]
+fn an_alert_that_needed_no_further_point_has_a_cause() {
+    let (member, influxd) = site();
+    let now = SystemTime::UNIX_EPOCH.elapsed().expect("after 1970").as_secs();
+    let write = |series: &str, value: u8, age: u64| {
+        influxd.write("telegraf", &format!("{series} v={value} {}000000000", now - age));
+    };
+
+    let quick = script("door", "ALERT.for(1s)").replace("stream", "stream.lateness(1s)");
+    member.define("door", &quick);
+    write("door,host=db1", 99, 0);
+    explains(&member, "door", "host=db1", "no-handler", r#""v" > 90 was true from"#);
+
+    // The running tasks wait for these late series, but a replay gets each point on time.
+    member.define("gate", &script("gate", "ALERT.for(5m)"));
+    write("gate,host=db1", 99, 600);
+    explains(&member, "gate", "host=db1 -at 1m", "not-judged", "The replay reaches CRITICAL");
+
+    let window = "|window().period(5m).every(5m)|max('v').as('v') ALERT";
+    member.define("errors", &script("errors", window));
+    for age in [500, 499, 480, 477] {
+        write("errors,host=db1", 99, age);
+    }
+    explains(&member, "errors", "host=db1 -at 1m", "not-judged", "The replay reaches CRITICAL");
+}
+
+#[test]
 fn the_hour_before_shows_resets_and_a_series_that_has_stopped() {
     let (member, influxd) = site();
     let now = SystemTime::UNIX_EPOCH.elapsed().expect("after 1970").as_secs();

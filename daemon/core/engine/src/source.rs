@@ -79,6 +79,11 @@ impl Source {
         self.cadence.newest
     }
 
+    /// True if the points come at regular intervals, so that silence means that they have stopped.
+    pub fn is_sampled(&self) -> bool {
+        self.cadence.is_sampled()
+    }
+
     /// When the last upload began.
     pub fn arrived(&self) -> Time {
         self.arrived

@@ -1,8 +1,10 @@
 //! What the conditions of an alert node have made of one series over time, according to a replay.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 
 use alert::Level;
+use dataplane::definition::TaskKind;
 use engine::{ActiveAlert, AlertPath, GroupState, Task, World, tags_agree};
 use model::{Duration, Fields, Group, Str, Tags, Time};
 use parking_lot::Mutex;
@@ -24,7 +26,7 @@ pub(super) struct Course {
 /// The state of the alert after the node has judged a point or a batch.
 #[derive(Clone)]
 pub(super) struct Moment {
-    /// When it was judged.
+    /// The time of the data in a stream task, and that of the query in a batch task.
     pub(super) at: Time,
     /// The time of the data.
     pub(super) time: Time,
@@ -33,6 +35,8 @@ pub(super) struct Moment {
     pub(super) met: Level,
     /// The level that `.for()` waits for.
     pub(super) pending: Option<Level>,
+    /// When the alert enters that level unless another point comes first.
+    pub(super) timer: Option<Time>,
     /// The values that the conditions read: `free=3`.
     pub(super) values: String,
 }
@@ -136,6 +140,7 @@ impl Course {
 pub(super) struct Recorder<'a> {
     paths: &'a [AlertPath],
     series: &'a Tags,
+    kind: TaskKind,
     /// By node: the last data of the series that it has judged in the current step.
     judged: Mutex<BTreeMap<usize, Judged>>,
     moments: Mutex<BTreeMap<usize, Vec<Moment>>>,
@@ -150,10 +155,11 @@ struct Judged {
 }
 
 impl<'a> Recorder<'a> {
-    pub(super) fn new(paths: &'a [AlertPath], series: &'a Tags) -> Self {
+    pub(super) fn new(paths: &'a [AlertPath], series: &'a Tags, kind: TaskKind) -> Self {
         Self {
             paths,
             series,
+            kind,
             judged: Mutex::default(),
             moments: Mutex::default(),
             nodes: Mutex::default(),
@@ -169,10 +175,11 @@ impl<'a> Recorder<'a> {
         self.paths.iter().find(|path| path.alert.id == node)
     }
 
-    /// The course from `start` on. Earlier data only fills windows and timers.
-    pub(super) fn into_course(self, path: &AlertPath, start: Time) -> Course {
-        let mut moments = self.moments.into_inner().remove(&path.alert.id).unwrap_or_default();
-        moments.retain(|moment| moment.at >= start);
+    /// The course within these times. Earlier data only fills windows and timers.
+    pub(super) fn into_course(self, path: &AlertPath, times: &Range<Time>) -> Course {
+        let judged = self.moments.into_inner().remove(&path.alert.id).unwrap_or_default();
+        let mut moments = with_timers(&judged, times.end);
+        moments.retain(|moment| moment.at >= times.start);
         let options = &path.options;
         let conditions = options.conditions.iter().map(|(level, condition)| {
             let text = words::condition(condition);
@@ -184,6 +191,28 @@ impl<'a> Recorder<'a> {
         let course = Course::new(conditions.collect(), options.delay, moments);
         Course { is_deadman: options.deadman.is_some(), ..course }
     }
+}
+
+/// Adds a moment for each `.for()` that has completed without a point, up to `end`.
+fn with_timers(judged: &[Moment], end: Time) -> Vec<Moment> {
+    let mut moments = Vec::with_capacity(judged.len());
+    for (index, moment) in judged.iter().enumerate() {
+        moments.push(moment.clone());
+        let has_held =
+            |due: &Time| judged.get(index + 1).map_or(*due <= end, |next| *due < next.time);
+        if let Some((due, level)) = moment.timer.filter(has_held).zip(moment.pending) {
+            let at = due.max(moment.at);
+            moments.push(Moment {
+                at,
+                time: due,
+                level,
+                pending: None,
+                timer: None,
+                ..moment.clone()
+            });
+        }
+    }
+    moments
 }
 
 impl World for Recorder<'_> {
@@ -219,11 +248,15 @@ impl Watcher for Recorder<'_> {
             let active = alerts.get(&node);
             let level = active.map_or(Level::Ok, |active| active.alert.level);
             let pending = active.and_then(|active| active.pending).map(|(_, level)| level);
+            let timed = active.filter(|active| active.has_timer).and_then(|active| active.pending);
+            let timer = timed.zip(path.options.delay).map(|((since, _), delay)| since.plus(delay));
             let is_kept = active.is_some_and(|active| active.kept_until.is_some());
             let met = pending.unwrap_or(if is_kept { Level::Ok } else { level });
             let is_read = |(name, _): &&(Str, _)| words::is_read(path, name);
             let values = words::fields(&fields.iter().filter(is_read).cloned().collect());
-            let moment = Moment { at: now, time: *time, level, met, pending, values };
+            // A stream task may judge data only after the lateness.
+            let at = if self.kind == TaskKind::Stream { now.min(*time) } else { now };
+            let moment = Moment { at, time: *time, level, met, pending, timer, values };
             self.moments.lock().entry(node).or_default().push(moment);
         }
     }

@@ -123,7 +123,7 @@ pub(super) async fn around<'a>(
     };
     let rise = time_of(incident.rise());
     let next = incident.next_change().map(time_of).filter(|next| next.since(rise) <= SPAN);
-    // The result of a window comes with the first point after it.
+    // The result of a window comes with the first point after it, or after the lateness.
     let end = next.map_or(rise.plus(AFTER_RISE), |next| next.plus(Duration::from_secs(60)));
     let times = rise.minus(span(paths))..end.min(clock::now()).max(rise);
     replay(inquiry, paths, series, Some(&incident.rise().id), times).await
@@ -280,7 +280,7 @@ async fn replay<'a>(
     times: Range<Time>,
 ) -> Past<'a> {
     let time_limit = MIN_TIMEOUT.max(inquiry.wait);
-    let recorder = Recorder::new(paths, series);
+    let recorder = Recorder::new(paths, series, inquiry.task.kind);
     let played = async {
         let _turn = REPLAYS.acquire().await;
         let copy = block_in_place(|| TaskCopy::for_replay(inquiry, time_limit))?;
@@ -311,7 +311,7 @@ async fn replay<'a>(
     match (played, recorder.path_of(alert)) {
         (Ok(mut resets), Some(path)) => Past {
             path: Some(path),
-            course: Ok(recorder.into_course(path, times.start)),
+            course: Ok(recorder.into_course(path, &times)),
             reset: resets.remove(&path.alert.id),
             is_withheld: false,
         },

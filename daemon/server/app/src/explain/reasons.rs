@@ -9,6 +9,7 @@ use std::fmt;
 
 use alert::Level;
 use client::explain::{Cause, Verdict};
+use engine::Source;
 use model::{Duration, Time};
 use notify::{Acknowledgement, Silence};
 
@@ -139,12 +140,18 @@ pub(super) fn keeps_resetting(course: &Course, end: Time) -> Option<Reason<'_>> 
     Some(Reason::KeptResetting(course, resets))
 }
 
-/// The verdict on a series whose next point is overdue. `times` are those of its last points.
+/// The verdict on a series whose next point is overdue. `times` are those of its last points. A log
+/// or a sensor that reports changes is never overdue.
 pub(super) fn stopped(times: &[Time], now: Time) -> Option<Verdict> {
+    let (first, later) = times.split_first()?;
+    let mut source = Source::new(*first, *first);
+    for time in later {
+        source.add(*time, *time, Duration(0));
+    }
     let step = times.windows(2).map(|pair| pair[1].since(pair[0])).max()?;
     let last = *times.last()?;
     let age = now.since(last);
-    (age > OLD && age.0 > step.0.saturating_mul(MISSED_STEPS)).then(|| {
+    (source.is_sampled() && age > OLD && age.0 > step.0.saturating_mul(MISSED_STEPS)).then(|| {
         Cause::NoData
             .because(format!(
                 "No data for {}: this series reported at least every {} until {}.",
@@ -152,7 +159,7 @@ pub(super) fn stopped(times: &[Time], now: Time) -> Option<Verdict> {
                 length(step),
                 time(last)
             ))
-            .with_detail("Only a deadman alert can fire without data.")
+            .with_detail("A series that has stopped reporting can only trigger a deadman alert.")
     })
 }
 

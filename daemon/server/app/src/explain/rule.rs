@@ -406,8 +406,13 @@ impl<'a, 'b> Walk<'a, 'b> {
         let AlertPath { alert: node, options, .. } = self.path;
         let level = active.alert.level;
         if let Some(((since, next), delay)) = active.pending.zip(options.delay) {
-            let result =
-                format!("true since {}; {next} at {}", time(since), time(since.plus(delay)));
+            let due = since.plus(delay);
+            let when = match active.has_timer {
+                _ if due > self.now => format!("at {}", time(due)),
+                true => "after the lateness".to_owned(),
+                false => "with the next point".to_owned(),
+            };
+            let result = format!("true since {}; {next} {when}", time(since));
             self.steps.push(Step::new("alert", format!("for {delay}"), result));
         }
         if let Some((until, keep)) = active.kept_until.zip(options.keep) {

@@ -91,11 +91,12 @@ impl TaskCopy {
         replay: Option<Str>,
         time_limit: std::time::Duration,
     ) -> Result<Self, String> {
-        // The copy gets its points in order. Only a rolling aggregate needs them to be held, because
-        // it would otherwise have a result before all series of its group have reported.
-        let holds_points = inquiry.plan.features().contains(&Feature::RollingAggregates);
+        // The copy gets its points in order. But a replay needs the lateness for its timers, and a
+        // rolling aggregate would have a result before all series of its group have reported.
+        let has_lateness =
+            replay.is_some() || inquiry.plan.features().contains(&Feature::RollingAggregates);
         let settings = Settings {
-            lateness: if holds_points { inquiry.settings.lateness } else { Duration(0) },
+            lateness: if has_lateness { inquiry.settings.lateness } else { Duration(0) },
             has_run: false,
             replay,
             inhibitors: Inhibitors::default(),

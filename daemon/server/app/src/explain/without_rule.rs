@@ -7,6 +7,7 @@
 use client::explain::{Cause, Explanation, Verdict};
 use engine::Hold;
 use model::Tags;
+use platform::system::clock;
 
 use super::incident::{self, IncidentAt};
 use super::look_back::Past;
@@ -67,6 +68,11 @@ async fn explain_current(
 fn held(Current { alert, hold, .. }: &Current) -> Option<Verdict> {
     let level = alert.level;
     Some(match (*hold)? {
+        Hold::Pending(due) if due <= clock::now() => Cause::Pending.because(format!(
+            "Not firing yet: the alert becomes {level} once the task knows that its condition was \
+             still true at {}.",
+            time(due)
+        )),
         Hold::Pending(due) => Cause::Pending.because(format!(
             "Not firing yet: the alert becomes {level} at {} if its condition stays true.",
             time(due)

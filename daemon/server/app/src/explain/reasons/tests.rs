@@ -20,7 +20,7 @@ fn course(drawing: &str, delay: Option<i64>) -> Course {
             _ => (Ok, Ok, None, 1),
         };
         let at = second(10 * index);
-        Moment { at, time: at, level, met, pending, values: format!("v={value}") }
+        Moment { at, time: at, level, met, pending, timer: None, values: format!("v={value}") }
     };
     let conditions = vec![(Critical, "v > 90".to_owned()), (Warning, "v > 80".to_owned())];
     let moments = (0..).zip(drawing.chars()).map(moment).collect();
@@ -218,6 +218,9 @@ fn a_series_has_stopped_once_its_next_point_is_overdue() {
         (vec![0, 600, 1200], 2000, None),
         // One point does not tell how often they come.
         (vec![0], 2000, None),
+        // A door that has retransmitted, and a log.
+        (vec![0, 2], 2000, None),
+        (vec![0, 1, 20, 23], 2000, None),
     ] {
         let times: Vec<_> = times.into_iter().map(second).collect();
         let answer = stopped(&times, second(now)).map(|verdict| shorten(&verdict.answer));

@@ -124,16 +124,21 @@ impl Walk<'_, '_> {
     }
 
     fn pending(&self) -> Option<Verdict> {
-        let (since, level) = self.facts.active?.pending?;
+        let active = self.facts.active?;
+        let (since, level) = active.pending?;
         let due = since.plus(self.path.options.delay?);
         if due > self.now {
             let rest = length(due.since(self.now));
             let why = format!("the alert becomes {level} in {rest} if its condition stays true");
             return Some(not_firing(Cause::Pending, &why));
         }
+        if active.has_timer {
+            let why = format!("the alert becomes {level} once the task has waited for late points");
+            return Some(not_firing(Cause::Pending, &why));
+        }
         let why = format!("the alert becomes {level} with the next point that meets its condition");
-        let advice = "A sensor that reports changes needs no further point: its alert follows after the lateness.";
-        Some(not_firing(Cause::Pending, &why).with_detail(advice))
+        let detail = ".for() completes without a point only for a sensor that reports changes.";
+        Some(not_firing(Cause::Pending, &why).with_detail(detail))
     }
 
     fn deadman(&self) -> Option<Verdict> {
@@ -163,7 +168,7 @@ impl Walk<'_, '_> {
                 format!("won't be full until {}", time(full_at.max(next)))
             }
             GroupState::TimeWindow { next, .. } if is_open && next > self.now => {
-                format!("won't produce a result until the first point after {}", time(next))
+                format!("won't produce a result until after {}", time(next))
             }
             GroupState::CountWindow { points, period, is_doubtful, .. }
                 if is_doubtful || (is_open && points < period) =>
