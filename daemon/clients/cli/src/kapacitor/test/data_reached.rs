@@ -126,8 +126,8 @@ pub(super) fn hints(script: &Script, observed: &Observations, stats: &TaskStats)
     }
     if stats.nodes.iter().any(|node| node.kind == "window") {
         hints.push(
-            "a window with a `period` emits only when a later point arrives, and emits partial \
-             windows unless the script uses .fillPeriod()"
+            "a window with a `period` emits after its end, and emits partial windows unless the \
+             script uses .fillPeriod()"
                 .to_owned(),
         );
     }
@@ -215,7 +215,10 @@ fn never_evaluated(stats: &TaskStats) -> Option<String> {
             format!("{name} filtered out all points: add one that matches its condition")
         }
         Some((name, "window")) => {
-            format!("{name} emits only when a point arrives after its end: add later points")
+            format!(
+                "{name} hasn't closed: add a point after its end, or a later `until` if the points \
+                 come at irregular times"
+            )
         }
         Some((name, _)) => format!("{name} emitted nothing"),
         None => "no upstream node received any data".to_owned(),

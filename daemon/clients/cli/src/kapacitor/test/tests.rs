@@ -264,7 +264,7 @@ fn a_test_fails_if_no_data_reach_the_alert() {
             FAILED  m.test.yaml:14: wrong tag
               alert4 received no data: from1 filtered out all points: add one that matches its measurement and `where`
             FAILED  m.test.yaml:16: too short for the window
-              alert4 received no data: window2 emits only when a point arrives after its end: add later points
+              alert4 received no data: window2 hasn't closed: add a point after its end, or a later `until` if the points come at irregular times
             FAILED  m.test.yaml:18: wrong time
 
                     expected  got
@@ -273,7 +273,7 @@ fn a_test_fails_if_no_data_reach_the_alert() {
                               message: cpu:host= is CRITICAL
                               to: log:/tmp/a.log
 
-              Note: a window with a `period` emits only when a later point arrives, and emits partial windows unless the script uses .fillPeriod()
+              Note: a window with a `period` emits after its end, and emits partial windows unless the script uses .fillPeriod()
 
             FAILED  m.test.yaml:21: no query
               a stream task doesn't run queries: put its data under `points`
