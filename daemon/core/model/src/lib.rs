@@ -38,7 +38,7 @@ pub use ids::{BootGeneration, ClusterId, MemberId};
 pub use name::check_name;
 pub use point::Point;
 pub use spelling::{missing_space, nearest, unknown_key};
-pub use text::same_text;
+pub use text::{compare_texts, same_text};
 pub use time::Time;
 pub use value::{Value, ValueKind, format_float, parse_int};
 pub use yaml_boolean::yaml_boolean;

@@ -81,7 +81,11 @@ impl Block<'_> {
             length => {
                 let mut buffer = [0; 10];
                 let length = postcard::to_slice(&length, &mut buffer).expect("any length fits");
-                bytes.splice(self.start..=self.start, length.iter().copied());
+                // Two copies are much faster than one move, which musl does backwards, byte by byte.
+                let content = bytes.split_off(self.start + 1);
+                bytes.pop();
+                bytes.extend_from_slice(length);
+                bytes.extend_from_slice(&content);
             }
         }
         Ok(())
