@@ -16,6 +16,7 @@ use model::{Duration, Point, Str, Time};
 use rustc_hash::{FxHashMap, FxHashSet};
 
 use crate::fast_clocks::FastClocks;
+use crate::shared_downtime::SharedDowntime;
 use crate::state::{CompiledTask, Missed, State};
 
 /// Points whose times are this close to each other are handled at the same virtual time.
@@ -122,6 +123,7 @@ pub(crate) struct CatchUp {
     /// The virtual time.
     clock: Time,
     sending: Sending,
+    downtime: Option<SharedDowntime>,
     /// The points that were read but not yet handled, latest arrival first.
     points: Vec<Lacking>,
     /// True while a request for a slice is open.
@@ -207,7 +209,9 @@ impl CatchUp {
             ahead => now.plus(ahead).plus(SKEW_MARGIN),
         };
         let stage = Self::new(Stage::Gap(missed), Read { from, until }, missed.clock, compiled);
-        Some(Self { usual_from, present: now, ..stage })
+        let downtime = SharedDowntime::new(&compiled.plan, missed.clock, state.began)
+            .filter(|_| missed.was_down() && !compiled.is_batch());
+        Some(Self { usual_from, present: now, downtime, ..stage })
     }
 
     /// Skips the beginning of a history, so that no `deadman` takes that time for silence.
@@ -228,6 +232,7 @@ impl CatchUp {
             known_until: read.from,
             clock,
             sending: Sending::All,
+            downtime: None,
             points: Vec::new(),
             is_reading: false,
             has_all: compiled.is_batch(),
@@ -464,6 +469,12 @@ impl CatchUp {
         }
 
         let reached = next.map_or(self.present, |(time, _)| time);
+        if let Some(outage) = self.downtime.as_mut().and_then(|down| down.outage_before(reached))
+            && state.task.outage().is_none_or(|known| !known.lasts_beyond(outage.since))
+        {
+            state.task.handle_outage(self.present, Some(&outage), true);
+        }
+
         // Last values are too sparse for timers, and most nodes of the task never get them.
         let is_continuous = !matches!(self.stage, Stage::LastValues { .. });
         let timeout = self.task(state).poll_timeout().filter(|_| is_continuous);

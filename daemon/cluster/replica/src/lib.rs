@@ -18,6 +18,7 @@ mod frontier;
 mod inbox;
 mod lag;
 mod replica;
+mod shared_downtime;
 mod state;
 mod state_search;
 mod timing;

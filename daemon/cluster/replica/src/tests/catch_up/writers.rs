@@ -48,3 +48,25 @@ fn a_task_that_gives_up_on_its_first_poll_still_waits_for_the_writers() {
         assert_eq!(lab.replica.as_ref().is_some_and(Replica::is_live), is_live, "{second}");
     }
 }
+
+#[test]
+fn a_deadman_takes_a_downtime_without_any_stored_point_for_an_outage() {
+    for origin in [SnapshotOrigin::Stop, SnapshotOrigin::Crash] {
+        for (retired, expect) in [(u64::MAX, &[][..]), (150, &["host=a 440 CRITICAL"][..])] {
+            let mut lab = Lab::new("|where(lambda: \"host\" == 'a')|deadman(0.0, 1m)");
+            lab.retired = retired;
+            lab.start(None);
+            lab.run_until(if origin == SnapshotOrigin::Stop { 150 } else { 110 });
+            let stored = lab.snapshot(origin);
+            lab.run_until(150);
+
+            // InfluxDB returns first, and the writers have no buffers.
+            lab.replica = None;
+            lab.second = 400;
+            lab.run_until(410);
+            lab.restart(&stored);
+            lab.run_until(600);
+            assert_eq!(lab.sent, expect, "{origin:?}, retired at {retired}");
+        }
+    }
+}
