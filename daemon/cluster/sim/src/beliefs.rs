@@ -140,6 +140,7 @@ mod tests {
             ("a former rule's backlog overwrites another rule's incident", 28_145),
             ("a handler is deleted while its message is on the way", 30_120),
             ("a returning member's event may have arrived, and its end has expired", 31_075),
+            ("a farewell follows the alert's return under another key", 32_148),
         ] {
             let (_, faults) = Run { seed, story: false }.run();
             assert_eq!(faults, Vec::<String>::new(), "{case}");

@@ -185,7 +185,16 @@ impl Events {
         let has_left = queued.farewell().is_some()
             || (queued.group.is_none() && queued.body.level != Level::Ok);
         let context = Context::new(self.now, &self.handlers, &self.states, &self.order);
-        let other = self.group_messages.kept_open_by(context, handler, &event, has_left);
+        let kept_open_by =
+            |end: &Event| self.group_messages.kept_open_by(context, handler, end, has_left);
+        let other = kept_open_by(&event).or_else(|| {
+            // A receiver that sees no keys takes this for the end of the alert under its new key, too.
+            let others = self.handlers.sending_like(handler).filter(|_| has_left);
+            others
+                .filter_map(|other| self.same_alert_in(&other.name().topic, handler, &event))
+                .filter(|state| state.body.key() != event.body.key())
+                .find_map(|state| kept_open_by(&state.at(Level::Ok)))
+        });
         let other = other.or_else(|| self.still_reported_by(&attempt.handler, handler, &event));
         match other.or_else(|| self.overtaken_by(&attempt.handler, handler, queued)) {
             Some(other) => {
