@@ -101,6 +101,12 @@ fn cgroups(controller: &str, read: impl Fn(&Path) -> Option<String>) -> Vec<Path
     directories
 }
 
+/// Makes this process and its children use small pages. A huge page stays in memory as long as any
+/// part of it is used.
+pub fn disable_huge_pages() {
+    let _ = rustix::thread::disable_transparent_huge_pages(true);
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -67,3 +67,6 @@ fn measure(kind: ProcessRefreshKind, read: fn(&Process) -> u64) -> Option<u64> {
     system.refresh_processes_specifics(ProcessesToUpdate::Some(&[pid]), false, kind);
     system.process(pid).map(read)
 }
+
+/// macOS uses huge pages only on request.
+pub fn disable_huge_pages() {}
