@@ -49,7 +49,7 @@ impl Write {
             Ok(Record::Forget) => "forget",
             Ok(Record::Withdrawn(..)) => "withdrawn",
             Ok(Record::Report(_)) => "report",
-            Ok(Record::Unreported(_)) => "unreported",
+            Ok(Record::Unreported(_) | Record::Timers(_)) => "unreported",
             Ok(Record::Collected(_)) => "collected",
             Ok(Record::Expired(..)) => "expired",
             Ok(Record::Unknown) => "unknown",
@@ -144,12 +144,18 @@ pub(crate) enum Record {
     Collected(notify::CollectedEvent),
     /// The events of a queue up to this position were dropped, without being done.
     Expired(dedup::QueueId, alert::Position),
+    /// The short form of [`Self::Unreported`]. A release that skips it starts the timers anew.
+    Timers(notify::SavedTimers),
     /// A record of a later release, which is ignored. New variants go before this one.
     #[serde(other)]
     Unknown,
 }
 
 impl Record {
+    pub(crate) fn unreported(saved: notify::SavedAlert) -> Self {
+        saved.to_timers().map_or(Self::Unreported(saved), Self::Timers)
+    }
+
     pub(crate) fn decode(bytes: &[u8]) -> Result<Self, Damaged> {
         decode("a journal record", bytes)
     }

@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use model::{Str, Tags};
+use model::{Str, Tags, same_text};
 use serde::{Deserialize, Serialize};
 
 use crate::event::pair_weight;
@@ -70,7 +70,7 @@ impl Annotations {
     #[must_use]
     pub fn shared_with<'a>(&self, others: impl Iterator<Item = &'a Self> + Clone) -> Self {
         let is_shared = |(name, text): &&(Str, Str)| {
-            others.clone().all(|other| other.0.get(name) == Some(text))
+            others.clone().all(|other| other.0.get(name).is_some_and(|own| same_text(own, text)))
         };
         Self(self.0.iter().filter(is_shared).cloned().collect())
     }

@@ -89,6 +89,9 @@ fn default_json(body: &Body, server: &ServerInfo) -> String {
 
 /// Escapes a text for use between the tags of HTML.
 pub fn escape_html(text: &str) -> String {
+    if !text.bytes().any(|byte| matches!(byte, b'&' | b'<' | b'>')) {
+        return text.to_owned();
+    }
     text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;")
 }
 

@@ -23,7 +23,9 @@ pub(crate) fn write_string(out: &mut String, text: &str) {
         let is_special =
             |b: &u8| matches!(*b, ..0x20 | b'"' | b'\\' | b'<' | b'>' | b'&' | FIRST_OF_SEPARATORS);
         let at = bytes[start..].iter().position(is_special).map_or(bytes.len(), |at| start + at);
-        out.push_str(&text[start..at]);
+        if start < at {
+            out.push_str(&text[start..at]);
+        }
         let Some(&b) = bytes.get(at) else { break };
         start = at + 1;
         match b {
@@ -106,7 +108,9 @@ pub(crate) fn write_object<'a, V: 'a>(
 ) {
     out.push('{');
     for (i, (name, value)) in members.enumerate() {
-        out.push_str(if i > 0 { "," } else { "" });
+        if i > 0 {
+            out.push(',');
+        }
         write_string(out, name);
         out.push(':');
         write(out, value);

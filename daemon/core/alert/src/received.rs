@@ -267,9 +267,10 @@ impl Body {
 
     /// The details of a received alert, as HTML. They repeat its other texts, so they aren't stored.
     pub(crate) fn received_details(&self) -> Str {
-        let mut html = format!("<p>{}</p>", escape_html(&self.message));
+        let mut html = String::with_capacity(1024);
+        html.extend(["<p>", &escape_html(&self.message), "</p>"]);
         for (name, text) in self.data.annotations.notes().chain(&self.data.tags) {
-            let _ = write!(html, "\n<div>{}: {}</div>", escape_html(name), escape_html(text));
+            html.extend(["\n<div>", &escape_html(name), ": ", &escape_html(text), "</div>"]);
         }
         for (title, url) in self.data.annotations.links() {
             let _ = write!(html, "\n<div><a href=\"{}\">{title}</a></div>", escape_html(&url));

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use model::{Duration, MemberId, Str, Tags, Time};
+use model::{Duration, MemberId, Str, Tags, Time, compare_texts};
 use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh3::Xxh3;
 
@@ -74,7 +74,7 @@ impl Report {
     }
 
     pub fn alert(&self, id: &str) -> Option<&ReportedAlert> {
-        let found = self.alerts.binary_search_by(|alert| (*alert.id).cmp(id));
+        let found = self.alerts.binary_search_by(|alert| compare_texts(&alert.id, id));
         found.ok().map(|index| &self.alerts[index])
     }
 

@@ -77,7 +77,7 @@ pub use publish::{CollectedEvent, Publisher, Unpublished};
 pub use receiver::{Destination, keeps_incidents};
 pub use reporter::{
     DueAcknowledgement, FAREWELL_TIME, Facts, Message, Reporter, ReporterOutput, SavedAlert,
-    WaitReason,
+    SavedTimers, WaitReason,
 };
 pub use route::{Route, Verdict, is_unrouted, route};
 pub use selector::{

@@ -25,7 +25,7 @@ use jiff::tz::TimeZone;
 use model::{Duration, Str, Tags, Time};
 use rustc_hash::FxHashMap;
 
-pub use candidate::{SavedAlert, WaitReason};
+pub use candidate::{SavedAlert, SavedTimers, WaitReason};
 pub use changes::FAREWELL_TIME;
 pub use forwarding::DueAcknowledgement;
 pub use message::Message;

@@ -3,13 +3,13 @@
 //! The sender records the outcome of a delivery. The other members record what they learn of it, so
 //! that the history stays true without the sender.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use alert::{Event, GroupKey, HandlerName, Level, Position, Report};
 use dedup::{PendingEvent, QueueId};
 use model::{MemberId, Str};
 use notify::{Activity, AlertUpdate, DeliveryRecord, DeliveryState, End, Finished};
+use rustc_hash::FxHashMap;
 
 use super::{Effect, Events};
 use crate::output::Output;
@@ -21,7 +21,7 @@ const MAX_WAITING: usize = 100_000;
 /// The events that this member has recorded as waiting at a handler with `notify`: for each alert,
 /// the latest one of each level.
 #[derive(Default)]
-pub(super) struct WaitingEvents(BTreeMap<(HandlerName, Str), Vec<Event>>);
+pub(super) struct WaitingEvents(FxHashMap<(HandlerName, Str), Vec<Event>>);
 
 impl WaitingEvents {
     fn add(&mut self, handler: HandlerName, event: &Event) {
@@ -41,6 +41,9 @@ impl WaitingEvents {
         let taken = events.extract_if(.., |event| event.body.position <= to).collect();
         if events.is_empty() {
             self.0.remove(&key);
+            if self.0.len() < self.0.capacity() / 8 {
+                self.0.shrink_to_fit();
+            }
         }
         taken
     }

@@ -10,7 +10,7 @@ use alert::{Event, GroupKey, Level};
 use dedup::QueueId;
 use model::Str;
 use model::wire::encode;
-use notify::CollectedEvent;
+use notify::{CollectedEvent, SavedAlert};
 use rpc::{RowKey, StateVersion, TopicState};
 
 use super::Events;
@@ -31,6 +31,9 @@ impl Events {
         let mut collected = Vec::new();
         let mut reports = Vec::new();
         let mut unreported = BTreeMap::new();
+        let mut note_unreported = |saved: SavedAlert| {
+            unreported.insert((saved.handler_name(), saved.id.clone()), saved);
+        };
 
         for bytes in journal {
             let mut state = None;
@@ -63,9 +66,8 @@ impl Events {
                 }
                 Record::Collected(saved) => collected.push(saved),
                 Record::Report(report) => reports.push(report),
-                Record::Unreported(saved) => {
-                    unreported.insert((saved.handler_name(), saved.id.clone()), saved);
-                }
+                Record::Unreported(saved) => note_unreported(saved),
+                Record::Timers(timers) => note_unreported(timers.into()),
                 Record::Unknown => {}
             }
 
@@ -186,12 +188,8 @@ impl Events {
                 self.group_messages.reporter().report(report.group_key()) == Some(&report)
                     || self.group_messages.doubt(report.group_key()) == Some(&report)
             }
-            Record::Unreported(saved) => {
-                let current =
-                    self.group_messages.reporter().saved(&saved.handler_name(), &saved.id);
-                let is_needed = saved.candidate.is_some() && current.candidate.is_some();
-                return is_needed.then(|| encode(&Record::Unreported(current)));
-            }
+            Record::Unreported(saved) => return self.compact_unreported(&saved),
+            Record::Timers(timers) => return self.compact_unreported(&timers.into()),
             Record::Dropped(_)
             | Record::Forget
             | Record::Withdrawn(..)
@@ -199,5 +197,11 @@ impl Events {
             | Record::Unknown => false,
         };
         is_needed.then(|| bytes.to_vec())
+    }
+
+    fn compact_unreported(&self, saved: &SavedAlert) -> Option<Vec<u8>> {
+        let current = self.group_messages.reporter().saved(&saved.handler_name(), &saved.id);
+        let is_needed = saved.candidate.is_some() && current.candidate.is_some();
+        is_needed.then(|| encode(&Record::unreported(current)))
     }
 }

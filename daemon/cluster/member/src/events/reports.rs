@@ -122,7 +122,7 @@ impl Events {
     pub(super) fn handle_reporter_output(&mut self, output: ReporterOutput) {
         match output {
             ReporterOutput::Save(saved) => {
-                self.effects.push_back(Effect::Write(Record::Unreported(saved)));
+                self.effects.push_back(Effect::Write(Record::unreported(saved)));
             }
             ReporterOutput::NeverDue { handler, event } => {
                 let record = self.new_record(&event, handler, DeliveryState::Unchanged);

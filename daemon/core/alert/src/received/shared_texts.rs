@@ -1,7 +1,7 @@
 //! Lets received alerts share equal texts. The alerts of one rule have the same label names, and
 //! most of the same values and annotations.
 
-use model::Str;
+use model::{Str, same_text};
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::ReceivedAlert;
@@ -30,7 +30,7 @@ impl SharedTexts {
     fn text(&mut self, text: &Str) -> Str {
         self.0.resize(SLOTS, None);
         match &mut self.0[xxh3_64(text.as_bytes()) as usize % SLOTS] {
-            Some(known) if known == text => known.clone(),
+            Some(known) if same_text(known, text) => known.clone(),
             slot => slot.insert(text.clone()).clone(),
         }
     }

@@ -63,6 +63,19 @@ pub struct SavedAlert {
     pub candidate: Option<Candidate>,
 }
 
+/// The short form of a [`SavedAlert`] that is about a single event, as that of a new alert is.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct SavedTimers {
+    handler: Str,
+    event: Arc<Event>,
+    since: Time,
+    due: Option<Time>,
+    is_suspended: bool,
+    began: Time,
+    true_level: Level,
+    is_released: bool,
+}
+
 /// What a message about an alert waits for.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum WaitReason {
@@ -370,6 +383,56 @@ impl SavedAlert {
     /// True if the alert has ended, so that its topic no longer has it.
     pub fn has_ended(&self) -> bool {
         self.candidate.as_ref().is_some_and(|candidate| candidate.has_ended)
+    }
+
+    /// Its short form, if that loses nothing.
+    pub fn to_timers(&self) -> Option<SavedTimers> {
+        let Candidate {
+            event,
+            cause,
+            peak: None,
+            since,
+            due,
+            has_ended: false,
+            is_suspended,
+            began,
+            failed,
+            true_level,
+            released,
+        } = self.candidate.clone()?
+        else {
+            return None;
+        };
+        let is_single = released.iter().chain([&cause]).all(|other| Arc::ptr_eq(other, &event));
+        (is_single && failed.is_empty()).then(|| SavedTimers {
+            handler: self.handler.clone(),
+            event,
+            since,
+            due,
+            is_suspended,
+            began,
+            true_level,
+            is_released: released.is_some(),
+        })
+    }
+}
+
+impl From<SavedTimers> for SavedAlert {
+    fn from(timers: SavedTimers) -> Self {
+        let SavedTimers {
+            handler,
+            event,
+            since,
+            due,
+            is_suspended,
+            began,
+            true_level,
+            is_released,
+        } = timers;
+        let released = is_released.then(|| Arc::clone(&event));
+        let new = Candidate::new(since, &event);
+        let candidate = Some(Candidate { due, is_suspended, began, true_level, released, ..new });
+        Self { topic: event.topic.clone(), handler, id: event.body.key().clone(), candidate }
     }
 }
 

@@ -143,8 +143,7 @@ impl Reporter {
                 None => return None,
             }
         }
-        let newest =
-            acknowledgements.into_iter().max_by_key(|acknowledgement| acknowledgement.at)?;
+        let newest = acknowledgements.into_iter().max_by_key(|one| (one.at, &one.alert))?;
         (is_open && newest.at > group.forwards_after).then_some(newest)
     }
 }

@@ -1,11 +1,12 @@
 //! One group of one handler: its alerts, and how they differ from its last report.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::ops::Range;
 use std::sync::Arc;
 
 use alert::{Event, GroupKey, HandlerName, Level, Position, Report, ReportedAlert};
 use model::{Duration, Str, Tags, Time};
+use rustc_hash::FxHashMap;
 
 use super::candidate::Candidate;
 
@@ -22,7 +23,7 @@ pub(super) struct Group {
     pub(super) id: Str,
     /// See [`Report::key`].
     pub(super) key: Option<Tags>,
-    pub(super) candidates: BTreeMap<Str, Candidate>,
+    pub(super) candidates: FxHashMap<Str, Candidate>,
     pub(super) report: Option<Report>,
     /// The level of the report.
     pub(super) level: Level,
@@ -55,7 +56,7 @@ impl Group {
             handler,
             id,
             key,
-            candidates: BTreeMap::new(),
+            candidates: FxHashMap::default(),
             report: None,
             level: Level::Ok,
             reported_at: Time::default(),

@@ -8,7 +8,7 @@ use alert::{
     ReportedAlert,
 };
 use jiff::tz::TimeZone;
-use model::{Duration, Str, Tags, Time};
+use model::{Duration, Str, Tags, Time, compare_texts};
 
 use super::Facts;
 use super::candidate::{Candidate, Situation};
@@ -76,8 +76,11 @@ impl Line {
         let reported =
             group.reported(self.event.body.key()).filter(|alert| alert.level != Level::Ok);
         let kept = if keeps_tags { reported.and_then(|alert| alert.tags.clone()) } else { None };
-        let data = &mut Arc::make_mut(&mut Arc::make_mut(&mut self.event).body).data;
-        data.tags = kept.unwrap_or_else(|| data.alert_tags().to_tags());
+        let data = &self.event.body.data;
+        let tags = kept.unwrap_or_else(|| data.alert_tags().to_tags());
+        if !tags.is_equal(&data.tags) {
+            Arc::make_mut(&mut Arc::make_mut(&mut self.event).body).data.tags = tags;
+        }
     }
 
     /// Gives the alert a message that says what is wrong, if its rule has written none.
@@ -176,8 +179,10 @@ fn occasion(policy: &Policy, group: &Group, lines: &[Line]) -> Occasion {
 /// The alerts that the receiver should have after the message, and those that end with it.
 fn lines(facts: &Facts<'_>, policy: &Policy, group: &Group) -> Vec<Line> {
     let situation = Situation::new(facts, policy);
+    let mut candidates: Vec<_> = group.candidates.iter().collect();
+    candidates.sort_unstable_by(|(a, _), (b, _)| compare_texts(a, b));
     let (missed, firing): (Vec<&Candidate>, Vec<_>) =
-        group.candidates.values().partition(|candidate| candidate.has_ended);
+        candidates.into_iter().map(|(_, alert)| alert).partition(|alert| alert.has_ended);
 
     let mut lines = Vec::new();
     for alert in firing {
@@ -298,7 +303,7 @@ fn report(now: Time, group: &Group, lines: &[Line], keeps_tags: bool) -> Report 
         |alert: &&ReportedAlert| alert.level == Level::Ok && at < alert.at.plus(MAX_LAG);
     let ended = previous.iter().flat_map(|report| &report.alerts).filter(is_recent).cloned();
     let mut alerts: Vec<_> = listed.chain(ended).collect();
-    alerts.sort_by(|a, b| a.id.cmp(&b.id));
+    alerts.sort_by(|a, b| compare_texts(&a.id, &b.id));
     alerts.dedup_by(|later, earlier| later.id == earlier.id);
     Report {
         topic: group.handler.topic.clone(),

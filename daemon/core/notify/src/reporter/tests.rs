@@ -154,6 +154,8 @@ impl World {
                     (ReporterOutput::Due { key, .. }, Some(due)) => due.push(key),
                     (ReporterOutput::Due { key, .. }, None) => self.send(key),
                     (ReporterOutput::Save(saved), _) => {
+                        let short = saved.to_timers().map(SavedAlert::from);
+                        assert!(short.is_none_or(|short| short == saved), "{saved:?}");
                         self.saved.insert((saved.handler.clone(), saved.id.clone()), saved);
                     }
                     (ReporterOutput::NeverDue { .. }, _) => {}

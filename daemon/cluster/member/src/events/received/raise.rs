@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use alert::received::{RESOLVED, ReceivedAlert};
 use alert::{Body, Event, Level, Position, Reading, Refreshed};
-use model::{Duration, Time};
+use model::{Duration, Time, same_text};
 use rpc::FiringCopy;
 
 use super::life_cycle::{Change, Marks};
@@ -49,7 +49,9 @@ impl Events {
         {
             let copy = leases.get_or_add(state.body.level).copy.take();
             let has_new_texts = |copy: &Arc<FiringCopy>| {
-                (&copy.alert.message, &copy.alert.annotations) != state.body.newest_texts()
+                let (message, annotations) = state.body.newest_texts();
+                !same_text(&copy.alert.message, message)
+                    || !copy.alert.annotations.all().is_equal(annotations.all())
             };
             let copy = copy.filter(has_new_texts);
             if copy.is_some() {
