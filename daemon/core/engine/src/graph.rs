@@ -310,7 +310,7 @@ impl Graph {
                 sources.note(&point.point, self.context.now);
             }
         }
-        enter(&mut self.slots, MessageRef::Point(point), &mut self.context, world);
+        enter_inline(&mut self.slots, MessageRef::Point(point), &mut self.context, world);
     }
 
     /// Delivers the copy of a point. It passes only filters, and reaches the `stats` that watch
@@ -375,21 +375,40 @@ fn first<'a>(
 }
 
 /// Delivers a message to the current input of the first node of `slots`.
-#[inline]
+#[inline(always)]
+#[expect(clippy::inline_always, reason = "see `Out::emit_inline`")]
 fn deliver(slots: &mut [Slot], message: MessageRef<'_>, context: &mut Context, world: &dyn World) {
     if !slots[0].info.gets(context.limited) {
         return;
     }
     if slots[0].stages.get(context.input).is_none_or(Option::is_none) {
-        enter(slots, message, context, world);
+        enter_inline(slots, message, context, world);
     } else if order_stages::offer(slots, &message, context, world) {
         let timing = std::mem::take(&mut context.marks.timing);
-        enter(slots, message, context, world);
+        enter_inline(slots, message, context, world);
         context.marks.timing = timing;
     }
 }
 
+/// Like [`enter`], with a shortcut for nearly all messages.
+#[inline(always)]
+#[expect(clippy::inline_always, reason = "see `Out::emit_inline`")]
+fn enter_inline(
+    slots: &mut [Slot],
+    message: MessageRef<'_>,
+    context: &mut Context,
+    world: &dyn World,
+) {
+    if context.timed || slots[0].is_busy() {
+        return enter(slots, message, context, world);
+    }
+    slots[0].info.collected += 1;
+    let (node, out) = first(slots, context, world);
+    dispatch(node, out, message);
+}
+
 /// Lets the first node of `slots` handle a message, or queues it there.
+#[inline(never)]
 fn enter(slots: &mut [Slot], message: MessageRef<'_>, context: &mut Context, world: &dyn World) {
     if slots[0].is_busy() {
         slots[0].inbox.push(message.owned());
@@ -421,7 +440,8 @@ fn visit(
     context.time_in_children = siblings + total;
 }
 
-#[inline]
+#[inline(always)]
+#[expect(clippy::inline_always, reason = "see `Out::emit_inline`")]
 fn dispatch(node: &mut dyn RunningNode, mut out: Out<'_>, message: MessageRef<'_>) {
     match message {
         MessageRef::Point(point) => {

@@ -43,7 +43,8 @@ impl Source {
     }
 
     /// Records a point. A source *lags* if its points are older than `lateness` when they arrive.
-    #[inline]
+    #[inline(always)]
+    #[expect(clippy::inline_always, reason = "its caller has computed the same times")]
     pub fn add(&mut self, time: Time, now: Time, lateness: Duration) {
         let age = now.since(time);
         if self.begins_upload(now) {
@@ -57,7 +58,7 @@ impl Source {
 
         if time > self.newest() {
             self.cadence.advance(time);
-            self.offset = time.since(now);
+            self.offset = Duration(age.0.saturating_neg());
         } else if time == self.newest() {
             self.cadence.note_tie();
         }
@@ -71,7 +72,7 @@ impl Source {
 
     #[inline]
     pub(crate) fn begins_upload(&self, now: Time) -> bool {
-        now.since(self.arrived) > UPLOAD
+        now != self.arrived && now.since(self.arrived) > UPLOAD
     }
 
     #[inline]

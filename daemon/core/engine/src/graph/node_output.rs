@@ -22,8 +22,9 @@ use crate::task::{Outage, TaskInput};
 const LOGGED_ERRORS_PER_CALL: u32 = 10;
 
 impl Out<'_> {
+    #[inline(never)]
     pub(crate) fn point(&mut self, point: &GroupedPoint) {
-        self.emit(MessageRef::Point(point));
+        self.emit_inline(MessageRef::Point(point));
     }
 
     pub(crate) fn batch(&mut self, batch: &Batch) {
@@ -136,8 +137,14 @@ impl Out<'_> {
         self.context.filled = before;
     }
 
-    #[inline]
+    #[inline(never)]
     fn emit(&mut self, message: MessageRef<'_>) {
+        self.emit_inline(message);
+    }
+
+    #[inline(always)]
+    #[expect(clippy::inline_always, reason = "its copy for points never tests the message's kind")]
+    fn emit_inline(&mut self, message: MessageRef<'_>) {
         if self.context.activity.is_some() && !self.admit_message(&message) {
             return;
         }
@@ -151,14 +158,21 @@ impl Out<'_> {
             self.context.input = *input;
             deliver(&mut self.tail[node - base..], message, self.context, self.world);
         }
-        if !self.context.filled {
-            for node in &*self.info.watchers {
-                let (watcher, out) = first(&mut self.tail[node - base..], self.context, self.world);
-                dispatch(watcher, out, message);
-            }
+        if !self.info.watchers.is_empty() && !self.context.filled {
+            self.show_to_watchers(message);
         }
     }
 
+    #[inline(never)]
+    fn show_to_watchers(&mut self, message: MessageRef<'_>) {
+        for id in &*self.info.watchers {
+            let slots = &mut self.tail[id - self.info.id - 1..];
+            let (watcher, out) = first(slots, self.context, self.world);
+            dispatch(watcher, out, message);
+        }
+    }
+
+    #[inline(never)]
     fn show_to_observers(&mut self, message: MessageRef<'_>) {
         let point = match message {
             MessageRef::Point(point) => Some(point.view()),

@@ -126,10 +126,14 @@ impl RunningNode for FromNode {
                 None => return,
             }
         }
-        out.report_activity(&self.expiring, SourceActivity::Data);
+        if !self.expiring.is_empty() {
+            out.report_activity(&self.expiring, SourceActivity::Data);
+        }
         let point = &point.point;
         let Some(group) = self.grouper.admit(*by_name, point, out) else { return };
-        let time = point.time.truncate(*truncate).round(*round);
+        let is_rounded = truncate.0 > 0 || round.0 > 0;
+        let time =
+            if is_rounded { point.time.truncate(*truncate).round(*round) } else { point.time };
         let moved = || Point { time, ..(**point).clone() }.into();
         let point = if time == point.time { point.clone() } else { moved() };
         out.point(&GroupedPoint { point, group });

@@ -114,11 +114,17 @@ impl Cadence {
     }
 
     #[inline]
+    #[expect(clippy::float_cmp, reason = "both come from whole nanoseconds")]
     pub(super) fn add_step(&mut self, step: Duration) {
-        if self.step > 0.0 {
-            self.compare(step.0 as f32);
+        let step = step.0 as f32;
+        // A shortcut for nearly all samples, because their timestamps are rounded.
+        if step == self.step && self.doubt == 0 && self.ties == self.previous_ties {
+            self.add_difference(0.0);
+            self.is_even = Some(true);
+        } else if self.step > 0.0 {
+            self.compare(step);
         } else {
-            self.step = step.0 as f32;
+            self.step = step;
         }
     }
 
@@ -128,7 +134,7 @@ impl Cadence {
     }
 
     /// Records a step after the first.
-    #[inline]
+    #[inline(never)]
     fn compare(&mut self, step: f32) {
         let is_even = self.is_usual(step);
         let is_far_off =
@@ -145,14 +151,22 @@ impl Cadence {
 
         let difference =
             if is_rounded { 1.0 } else { (step - self.step).abs() / (step + self.step) };
-        self.comparisons = self.comparisons.saturating_add(1);
-        let weight = f32::from(self.comparisons.min(AVERAGED_STEPS));
-        self.unevenness += (difference - self.unevenness) / weight;
+        self.add_difference(difference);
 
         if is_even || !self.is_hole(step) {
             self.step = step;
         }
         self.is_even = Some(is_even);
+    }
+
+    #[inline]
+    fn add_difference(&mut self, difference: f32) {
+        self.comparisons = self.comparisons.saturating_add(1);
+        // An average that kept falling would become subnormal, and very slow to compute with.
+        if difference + self.unevenness > f32::EPSILON {
+            let weight = f32::from(self.comparisons.min(AVERAGED_STEPS));
+            self.unevenness += (difference - self.unevenness) / weight;
+        }
     }
 
     #[inline]
@@ -223,6 +237,7 @@ impl Cadence {
     }
 
     /// The time at which the series is overdue, if it is sampled and sends no more points.
+    #[inline(never)]
     pub(crate) fn overdue_at(&self) -> Time {
         self.newest.plus(Duration(self.usual_step().0.saturating_mul(MISSED_REPORTS)))
     }

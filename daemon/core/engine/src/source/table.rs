@@ -55,7 +55,8 @@ impl Reports {
     }
 
     /// Returns true if the point is the newest of its series.
-    #[inline]
+    #[inline(always)]
+    #[expect(clippy::inline_always, reason = "a call costs a fifth as much as its work")]
     fn add(&mut self, time: Time, now: Time, lateness: Duration) -> bool {
         let source = &mut self.source;
         self.reported = if source.begins_upload(now) { time } else { self.reported.min(time) };
@@ -178,7 +179,8 @@ impl Sources {
     }
 
     /// Returns true if the series is new or has siblings, and [`Reports::whole`].
-    #[inline]
+    #[inline(always)]
+    #[expect(clippy::inline_always, reason = "every point passes it")]
     fn add(
         &mut self,
         series: SeriesKey,

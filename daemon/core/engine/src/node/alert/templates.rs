@@ -198,6 +198,7 @@ impl Templates {
     }
 
     /// A hash of what the id takes from a group, if other groups can have the same id.
+    #[inline(never)]
     pub(super) fn shared_key(&self, group: &Group) -> Option<u64> {
         let name = group.name().filter(|_| self.id_has_name);
         let tags = group.tags();

@@ -95,12 +95,14 @@ impl Evaluator {
         self.rules.state_changes_only && !self.templates.id_has_group
     }
 
+    #[inline]
     pub(super) fn shared_key(&self, group: &Group) -> Option<u64> {
         self.may_share_ids().then(|| self.templates.shared_key(group))?
     }
 }
 
 impl AlertNode {
+    #[inline]
     fn shared_key(&self, group: &Group) -> Option<u64> {
         self.evaluator.shared_key(group)
     }
