@@ -10,7 +10,7 @@ mod table;
 use model::{Duration, Time};
 
 pub(crate) use self::cadence::{Cadence, MISSED_REPORTS, NEVER};
-pub(crate) use self::table::{Description, KnownSources, Sources};
+pub(crate) use self::table::{Description, KnownSources, MISSING_DIVISOR, Reports, Sources};
 use crate::snapshot::codec::codec;
 
 /// Points that arrive within this time belong to one upload.

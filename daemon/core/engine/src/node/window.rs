@@ -249,14 +249,15 @@ impl<H: Held> TimeWindow<H> {
         false
     }
 
-    /// Handles a point, or a barrier if `point` is `None`. Returns true if that opens a window.
+    /// Handles a point, or a barrier if `grouped` is `None`. Returns true if that opens a window.
     fn advance(
         &mut self,
         group: &Group,
         time: Time,
-        point: Option<PointView<'_>>,
+        grouped: Option<&GroupedPoint>,
         out: &mut Out<'_>,
     ) -> bool {
+        let point = grouped.map(GroupedPoint::view);
         if self.origin.is_none() && !out.is_partial() && point.is_some() && !out.is_ahead(time) {
             // Other writers may have sent newer points than this one before the task began.
             let is_live = out.is_ordered() && out.now().since(time) <= MAX_LIVE_AGE;
@@ -345,7 +346,13 @@ impl<H: Held> TimeWindow<H> {
         let mut emit = |points: &mut H, out: &mut Out<'_>| {
             self.is_full = is_full;
             let is_last = points.count_old(|time| time < next_start) == points.count();
-            points.emit(Emission { name, group, tmax, filling, is_last }, readings, out);
+            let has_readers = self.silence.is_some_and(|silence| silence.readers.is_some());
+            let may_be_low = has_readers
+                && grouped.is_some_and(|next| silence::was_down(next, points, start..tmax, out));
+            // What the alerts hand back is never confirmed, so their levels stay.
+            out.unconfirmed(may_be_low, |out| {
+                points.emit(Emission { name, group, tmax, filling, is_last }, readings, out);
+            });
         };
 
         // Without `every`, each point ends a window and is part of it. With `every`, the point lies
@@ -419,7 +426,7 @@ impl<H: Held> RunningNode for TimeWindow<H> {
             return;
         }
         self.close_before(point.group, point.time, out);
-        let has_opened = self.advance(point.group, point.time, Some(point), out);
+        let has_opened = self.advance(point.group, point.time, Some(grouped), out);
         if has_opened && self.silence.is_some() {
             self.watch(point.group, SeriesKey::from_point(&grouped.point), out);
         }

@@ -31,7 +31,7 @@ impl Plan {
     }
 
     /// The windows whose totals an alert node judges, and the levels that zero would give.
-    fn low_totals(
+    pub(super) fn low_totals(
         &self,
         node: &PlannedNode,
         alert: &Alert,

@@ -272,12 +272,14 @@ impl Plan {
         is_aggregate || (PASSING.contains(&node.kind.label) && !node.has_stateful_lambda)
     }
 
-    /// For INFO, WARNING and CRITICAL: true if a low result of a query raises this alert to that
+    /// For INFO, WARNING and CRITICAL: true if a low result of a query or total of a window raises this alert to that
     /// level. Returns `None` unless it gets such results directly, and can judge one twice.
-    pub(crate) fn low_query_levels(&self, name: &str) -> Option<[bool; 3]> {
+    pub(crate) fn low_result_levels(&self, name: &str) -> Option<[bool; 3]> {
         let node = self.node_named(name).filter(|node| !node.has_stateful_lambda)?;
         let source = self.chain_before(node).find(|before| !self.passes_silence(before))?;
-        source.get::<QueryDefinition>()?;
+        if source.get::<QueryDefinition>().is_none() {
+            return Some(self.low_totals(node, node.get()?)?.1);
+        }
         Some(levels_met_by_zero(node.get()?, &[]))
     }
 

@@ -21,7 +21,7 @@ use crate::node::query::{CountedGroups, NextQuery, Stop};
 use crate::node::union::Pace;
 use crate::node::window::{FirstPeriod, Watches};
 use crate::order::{Lag, Laggards};
-use crate::source::{Cadence, KnownSources};
+use crate::source::{Cadence, KnownSources, Reports};
 
 /// Implements [`Versioned`] for each type, and lists their versions in `CURRENT`.
 macro_rules! versioned {
@@ -46,7 +46,8 @@ versioned! {
     Watches: "window-watches", [format_20::read_absent];
     Clocks: "window-clocks", [format_20::read_absent];
     FirstPeriod: "first-period", [format_20::read_absent];
-    Repeats: "repeats", [format_20::read_absent];
+    Repeats: "repeats", [format_20::read_absent, format_21::read_repeats];
+    Reports: "reports", [format_21::read_reports];
     SharedRepeats: "shared-repeats", [format_20::read_absent, format_21::read_shared_repeats];
     WatchedGroups: "watched-groups", [format_20::read_absent];
     CountedGroups: "counted-groups", [format_20::read_absent];

@@ -10,7 +10,7 @@ use model::{Duration, Group, Point, Str, Time};
 use rustc_hash::FxHashMap;
 
 use super::cadence::CONCLUSIVE_STEPS;
-use super::{Cadence, Source};
+use super::{Cadence, MISSED_REPORTS, Source};
 use crate::last_seen::SeriesKey;
 use crate::snapshot::codec::codec;
 use crate::task::MAX_AHEAD;
@@ -28,47 +28,86 @@ const MIN_SWEPT: usize = 1_024;
 const MAX_SERIES: usize = 1_000_000;
 
 /// The memory of a series, with the spare room of its table and a copy for a snapshot.
-const SERIES_BYTES: usize = 240;
+const SERIES_BYTES: usize = 256;
+
+/// A length of time that is longer than any other.
+const UNKNOWN: u32 = u32::MAX;
+
+/// A range counts as whole if it lacks no more than its length divided by this.
+pub(crate) const MISSING_DIVISOR: i64 = 50;
 
 /// The entry of one series.
 #[derive(Clone, Copy)]
 pub(crate) struct Reports {
     /// Its origin is the time since which it has never been overdue.
-    source: Source,
+    pub(crate) source: Source,
     /// The time before the newest one.
-    previous: Time,
+    pub(crate) previous: Time,
     /// The oldest time in the last upload. The series has reported until then, even if its clock has
     /// been set back since its newest point.
     pub(crate) reported: Time,
     /// True if one of its groups has another series.
-    has_siblings: bool,
+    pub(crate) has_siblings: bool,
+    /// The seconds without points before its origin, and those for which it had reported before
+    /// that. Each is [`UNKNOWN`] if it began before the first point.
+    pub(crate) absence: u32,
+    pub(crate) presence: u32,
     /// Caches the key of its group, if that has another series and the task has only one grouping.
-    whole: Option<SeriesKey>,
+    pub(crate) whole: Option<SeriesKey>,
 }
 
-codec!(Reports { source, previous, reported, has_siblings; ..Self::new(Time(0), Time(0)) });
+codec!(
+    #[versioned]
+    Reports { source, previous, reported, has_siblings, absence, presence; ..Self::new(Time(0), Time(0)) }
+);
 
 impl Reports {
     fn new(time: Time, now: Time) -> Self {
-        let source = Source::new(time, now);
-        Self { source, previous: time, reported: time, has_siblings: false, whole: None }
+        Self {
+            source: Source::new(time, now),
+            previous: time,
+            reported: time,
+            has_siblings: false,
+            absence: UNKNOWN,
+            presence: UNKNOWN,
+            whole: None,
+        }
     }
 
     /// Returns true if the point is the newest of its series.
     #[inline(always)]
     #[expect(clippy::inline_always, reason = "a call costs a fifth as much as its work")]
     fn add(&mut self, time: Time, now: Time, lateness: Duration) -> bool {
-        let source = &mut self.source;
+        let source = &self.source;
         self.reported = if source.begins_upload(now) { time } else { self.reported.min(time) };
         let is_newest = time > source.newest();
         if is_newest {
             self.previous = source.newest();
             if source.cadence.was_overdue_before(time) {
-                source.resume(time, now);
+                self.resume(time, now);
             }
         }
-        source.add(time, now, lateness);
+        self.source.add(time, now, lateness);
         is_newest
+    }
+
+    #[cold]
+    fn resume(&mut self, time: Time, now: Time) {
+        // The second point can't be overdue, because it shows what the interval is.
+        if self.previous == self.resumed() && !self.has_been_absent() {
+            return;
+        }
+        let seconds =
+            |length: Duration| u32::try_from(length.to_std().as_secs()).unwrap_or(UNKNOWN);
+        let lasted = self.previous.since(self.resumed());
+        self.presence = if self.has_been_absent() { seconds(lasted) } else { UNKNOWN };
+        self.absence = seconds(time.since(self.previous));
+        self.source.resume(time, now);
+    }
+
+    /// False if [`Self::resumed`] is the time of its first point.
+    pub(crate) fn has_been_absent(&self) -> bool {
+        self.absence != UNKNOWN
     }
 
     pub(crate) fn cadence(&self) -> &Cadence {
@@ -105,6 +144,23 @@ impl Description<'_> {
     /// The wall-clock time by which the points before `time` have arrived, unless they are late.
     pub(crate) fn arrival(self, time: Time) -> Time {
         time.plus(self.own.source.delay.max(self.whole.source.delay))
+    }
+
+    /// True if a range lacks reports because the group's host was down, and has come back. That
+    /// doesn't apply to a host that pauses so often that no such range would ever be whole.
+    pub(crate) fn was_down_within(self, start: Time, end: Time) -> bool {
+        let [absence, presence] = [self.whole.absence, self.whole.presence]
+            .map(|seconds| Duration::from_secs(seconds.into()));
+        let resumed = self.whole.resumed();
+        if !self.is_sampled || resumed <= start || presence < end.since(start) {
+            return false;
+        }
+        let step = self.own.cadence().usual_step();
+        let margin = Duration(step.0 / 2);
+        let missing =
+            end.min(resumed.minus(margin)).since(start.max(resumed.minus(absence).plus(margin)));
+        absence.0 >= step.0.saturating_mul(MISSED_REPORTS)
+            && missing >= margin.max(Duration(end.since(start).0 / MISSING_DIVISOR))
     }
 }
 

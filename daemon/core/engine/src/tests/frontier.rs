@@ -5,6 +5,7 @@
 mod joins;
 mod queries;
 mod reference;
+mod returns;
 mod sources;
 
 use std::collections::BTreeMap;
@@ -111,6 +112,10 @@ impl Site {
     fn answer(&self, statement: &str) -> Vec<Series> {
         let times: Vec<Time> = statement.split('\'').filter_map(|text| text.parse().ok()).collect();
         let is_count = statement.contains("count(");
+        let limit = statement
+            .split_once("LIMIT ")
+            .and_then(|(_, rest)| rest.split(|c: char| !c.is_ascii_digit()).next()?.parse().ok());
+        let limit = limit.unwrap_or(usize::MAX);
         let mut rows = BTreeMap::<_, Vec<Time>>::new();
         for sample in self.stored.iter().filter(|sample| sample.is_bad() || !is_count) {
             if (times[0]..times[1]).contains(&at(sample.time)) {
@@ -128,7 +133,7 @@ impl Site {
             let points = if is_count {
                 vec![row(&times[0])]
             } else {
-                found.iter().rev().take(18).map(row).collect()
+                found.iter().rev().take(limit).map(row).collect()
             };
             Series { name: "m".into(), tags: tags.clone(), points }
         };
@@ -180,6 +185,19 @@ const DOOR: &str = r#"|alert().crit(lambda: "v" > 5).for(2m).topic('t')"#;
 
 fn point(time: i64, arrival: i64, value: i64) -> Sample {
     Sample { host: "a", result: "", time, arrival, value }
+}
+
+#[test]
+fn a_sensor_with_several_healthy_states_is_no_log() {
+    let states = [(0, 1), (420, 2), (1_140, 1), (1_380, 2), (1_500, 3), (2_400, 9)];
+    let samples = states.map(|(time, state)| point(time, time + 1, state));
+    for (condition, expected) in [("== 9", 1), ("> 5", 0)] {
+        let script = format!(
+            r#"stream|from().groupBy('host')|alert().crit(lambda: "v" {condition}).for(5m).topic('t')"#
+        );
+        let Site { sent, .. } = Site::start(&script, &ordered_settings()).play(&samples, true);
+        assert_eq!(sent.len(), expected, "{condition}: {sent:?}");
+    }
 }
 
 #[test]

@@ -3,8 +3,10 @@
 use std::ops::Range;
 
 use alert::Level;
-use model::Str;
+use model::{Str, Value};
 use tick::Lambda;
+use tick::ast::{BinaryOp, Expr, ExprKind};
+use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use super::Alert;
 use crate::graph::Out;
@@ -25,6 +27,8 @@ pub(super) struct Conditions {
     has_counters: bool,
     /// The levels that a window can't raise until it's full: see [`crate::Plan::levels_at_zero`].
     levels_at_zero: [bool; 3],
+    /// The names that the conditions read, if they only test them for equality.
+    state_names: Vec<Str>,
 }
 
 /// The level that the conditions give to a point or a batch.
@@ -61,6 +65,14 @@ impl ConditionState {
     }
 }
 
+fn tests_only_equality(condition: &Expr) -> bool {
+    use BinaryOp::{And, Equal, NotEqual, Or};
+    condition.walk().all(|part| match &part.kind {
+        ExprKind::Binary { op, .. } => matches!(op, And | Or | Equal | NotEqual),
+        kind => !matches!(kind, ExprKind::Call(_)),
+    })
+}
+
 impl Conditions {
     /// Compiles the conditions of a node, or of one of its variants.
     pub(super) fn start(alert: &Alert, start: &StartContext<'_>) -> Result<Self, String> {
@@ -87,7 +99,22 @@ impl Conditions {
         }
         let mut all = conditions.enter.iter().chain(&conditions.reset).flatten();
         conditions.has_counters = all.any(|condition| condition.has_counters());
+        if alert.conditions.iter().flatten().all(|lambda| tests_only_equality(&lambda.expr)) {
+            conditions.state_names = conditions.references().cloned().collect();
+        }
         Ok(conditions)
+    }
+
+    /// A hash of the point's values, if the conditions take them for states such as `idle` and
+    /// `fault`. It's zero for measurements, which differ all the time in a log, too.
+    pub(super) fn state_of(&self, point: PointView<'_>) -> u16 {
+        let values = self.state_names.iter().filter_map(|name| point.fields.get(name));
+        let hash = values.fold(0, |seed, value| match value {
+            Value::Str(text) => xxh3_64_with_seed(text.as_bytes(), seed),
+            Value::Bool(flag) => xxh3_64_with_seed(&[u8::from(*flag)], seed),
+            number => xxh3_64_with_seed(&number.as_float().unwrap_or(0.0).to_le_bytes(), seed),
+        });
+        hash as u16
     }
 
     /// The fields and tags that the conditions refer to, highest level first, with repetitions.

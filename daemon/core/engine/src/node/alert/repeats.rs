@@ -35,24 +35,26 @@ const MAX_DOUBT: i8 = 8;
 #[derive(Clone, Copy, Default)]
 pub(crate) struct Repeats {
     /// The time of the last repeat, or zero.
-    last: u32,
+    pub(crate) last: u32,
     /// The time between the last two repeats.
-    interval: u32,
+    pub(crate) interval: u32,
     /// True if the repeats have come at that interval more than once.
-    has_heartbeat: bool,
+    pub(crate) has_heartbeat: bool,
     /// True if the last change came at the time of a heartbeat, as that of a sample does.
-    is_on_schedule: bool,
+    pub(crate) is_on_schedule: bool,
     /// The number of the level that the last point has had.
-    level: u8,
+    pub(crate) level: u8,
     /// The number of points that have had that level in a row, without heartbeats. It saturates.
-    points: u8,
+    pub(crate) points: u8,
     /// Positive if repeats outweigh changes and heartbeats, as they do in a log.
-    doubt: i8,
+    pub(crate) doubt: i8,
+    /// The [state](super::conditions::Conditions::state_of) of the last point.
+    pub(crate) state: u16,
 }
 
 codec!(
     #[versioned]
-    Repeats { last, interval, has_heartbeat, is_on_schedule, level, points, doubt }
+    Repeats { last, interval, has_heartbeat, is_on_schedule, level, points, doubt, state }
 );
 
 /// What the alerts of a node have turned out to be, including those that are gone. Each has one
@@ -105,14 +107,18 @@ impl Repeats {
         self.level != level as u8
     }
 
-    /// Records the level that the conditions have given to a point.
-    pub(super) fn add(&mut self, level: Level, time: Time, shared: &mut SharedRepeats) {
+    /// Records the level that the conditions have given to a point, and its state.
+    pub(super) fn add(&mut self, level: Level, state: u16, time: Time, shared: &mut SharedRepeats) {
         let time = seconds(time.0);
         let weight = if self.points == 0 {
             self.points = 1;
             0
         } else if self.differs(level) {
             self.add_change(time)
+        } else if self.state != state {
+            // A pump that goes from `idle` to `running` repeats nothing. A log may do that, too.
+            self.points = 1;
+            0
         } else {
             shared.has_repeats = true;
             self.add_repeat(level, time)
@@ -123,6 +129,7 @@ impl Repeats {
             self.doubt = doubt;
         }
         self.level = level as u8;
+        self.state = state;
     }
 
     /// Returns what the change adds to the doubt.

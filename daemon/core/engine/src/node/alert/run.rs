@@ -165,7 +165,8 @@ impl AlertNode {
             evaluator.note_judgement(tracked, shared, point, judgement, out);
         } else if evaluator.withheld.is_some() && !is_late {
             // The last values of sensors are told from logs even if the node has no timers.
-            tracked.repeats.add(judgement.level, point.time, shared);
+            let state = evaluator.conditions_for(point.group).state_of(point);
+            tracked.repeats.add(judgement.level, state, point.time, shared);
         }
 
         // Most alerts have no state, because they are OK and stay OK.

@@ -16,10 +16,10 @@ use crate::last_seen::SeriesKey;
 use crate::plan::SilenceReaders;
 use crate::query_result::Series;
 use crate::snapshot::codec::codec;
-use crate::source::Sources;
+use crate::source::{MISSING_DIVISOR, Sources};
 
-/// The points of each series that tell whether it is sampled.
-const POINTS_PER_SERIES: usize = 18;
+/// The points of each series that tell whether it is sampled, and whether it has just come back.
+const POINTS_PER_SERIES: usize = 64;
 
 /// Those points are from this many periods before the group's last rows, and from at least
 /// [`MIN_LOOKBACK`].
@@ -32,9 +32,6 @@ const MAX_ASKED: usize = 100;
 /// The most groups with rows that the node asks about after one result. The rows of the others count
 /// as they are.
 const MAX_UNCONFIRMED: usize = 10 * MAX_ASKED;
-
-/// A range counts as whole if it lacks no more than its period divided by this.
-const MISSING_DIVISOR: i64 = 50;
 
 /// A group that has had no rows for this long is forgotten.
 const REMEMBERED: Duration = Duration::from_secs(7 * 24 * 3_600);
@@ -238,7 +235,7 @@ impl EmptyGroups {
             Answer::Http { .. } | Answer::Replicas(_) => return self.give_up(out),
         };
 
-        let described = describe(&series);
+        let described = describe(&series, statement.range(question.tick));
         let asked: Vec<_> = self.suspects.drain(..MAX_ASKED.min(self.suspects.len())).collect();
         out.set_scheduled(question.tick);
         out.with_sending(question.sending, |out| {
@@ -280,7 +277,10 @@ impl EmptyGroups {
             return;
         }
         if !deferred.is_empty() {
-            return out.confirm(deferred);
+            if own.is_empty() || !own.iter().all(|last| last.was_down) {
+                out.confirm(deferred);
+            }
+            return;
         }
 
         let has_stopped = own.iter().any(|last| last.is_sampled && last.time < end);
@@ -324,9 +324,11 @@ struct LastReport<'a> {
     /// When its next point was due, if it is sampled.
     next: Time,
     is_sampled: bool,
+    /// True if it has come back within the range in doubt.
+    was_down: bool,
 }
 
-fn describe(all: &[Series]) -> Vec<LastReport<'_>> {
+fn describe(all: &[Series], (start, end): (Time, Time)) -> Vec<LastReport<'_>> {
     let mut sources = Sources::for_stored_points();
     let keys = || (1..).map(SeriesKey::from_bits).zip(all);
     for (key, series) in keys() {
@@ -341,7 +343,10 @@ fn describe(all: &[Series]) -> Vec<LastReport<'_>> {
         let time = series.points.iter().map(|point| point.time).max()?;
         let source = sources.describe(key, &series.name, &ungrouped)?;
         let next = time.plus(source.own.cadence().usual_step());
-        Some(LastReport { series, time, next, is_sampled: source.is_sampled })
+        // Its oldest point here isn't its first one if the query has left out others.
+        let knows_origin = source.own.has_been_absent() || series.points.len() < POINTS_PER_SERIES;
+        let was_down = knows_origin && source.was_down_within(start, end);
+        Some(LastReport { series, time, next, is_sampled: source.is_sampled, was_down })
     });
     reports.collect()
 }

@@ -7,7 +7,10 @@
 //! If points for the open window come after all, it is emitted again with them, so nothing is lost.
 //!
 //! A sampled series that stops has a host that is down, so its windows stay open. They close only if
-//! it goes on reporting, and a filter rejects its points.
+//! it goes on reporting, and a filter rejects its points. When the host is back, the low totals of the
+//! windows that it has partly missed change no level.
+
+use std::ops::Range;
 
 use model::{Duration, Group, Time};
 
@@ -16,6 +19,7 @@ use super::buffer::{Emission, Held};
 use crate::graph::{Filling, Out};
 use crate::group::Groups;
 use crate::last_seen::SeriesKey;
+use crate::message::GroupedPoint;
 use crate::node::silent_results;
 use crate::snapshot::codec::codec;
 use crate::timers::Timer;
@@ -59,6 +63,26 @@ impl Watches {
             closed.iter_mut().chain(emptied).for_each(|time| *time = time.minus(by));
         }
     }
+}
+
+/// True if a window lacks some `points` because the host of the `next` one was down. A window without
+/// groups has the points of other hosts, too.
+pub(super) fn was_down(
+    next: &GroupedPoint,
+    points: &impl Held,
+    window: Range<Time>,
+    out: &Out<'_>,
+) -> bool {
+    let GroupedPoint { point, group } = next;
+    let sources = out.sources().filter(|_| out.acts_on_silence() && !group.tags().is_empty());
+    let source =
+        sources.and_then(|all| all.describe(SeriesKey::from_point(point), &point.name, group));
+    source.is_some_and(|source| {
+        // A window from an earlier release is older than the description of its series.
+        let is_older = || points.count_old(|time| time < source.whole.resumed()) > 0;
+        source.was_down_within(window.start, window.end)
+            && (source.whole.has_been_absent() || !is_older())
+    })
 }
 
 impl<H: Held> TimeWindow<H> {

@@ -45,8 +45,8 @@ pub(in crate::node::alert) struct Evaluator {
     pub(super) keeping: Option<Keeping>,
     /// `None` if only points and barriers let the time of `delay` and `keeping` pass.
     pub(in crate::node::alert) silence: Option<AlertSilence>,
-    /// See [`crate::Plan::low_query_levels`].
-    pub(super) low_query_levels: Option<[bool; 3]>,
+    /// See [`crate::Plan::low_result_levels`].
+    pub(super) low_result_levels: Option<[bool; 3]>,
     /// `None` until the node observes a point.
     pub(super) shared_tags: Option<Box<SharedTags>>,
     pub(super) rules: Rules,
@@ -110,7 +110,7 @@ impl Evaluator {
             resets: TimerResets::default(),
             keeping: alert.keep.map(|duration| Keeping { duration, is_used }),
             silence: start.plan.alert_silence(start.name).filter(|_| start.lateness().0 > 0),
-            low_query_levels: start.plan.low_query_levels(start.name),
+            low_result_levels: start.plan.low_result_levels(start.name),
             shared_tags: None,
             rules,
             templates,

@@ -217,11 +217,11 @@ impl Evaluator {
         true
     }
 
-    /// True if a query's result may change the level only because its host has stopped reporting.
+    /// True if a result may change the level only because its host has stopped reporting.
     /// Like a zero, a low result can always raise the level of a rule without groups.
     #[cold]
     fn needs_confirmation(&self, state: &AlertState, judged: Level, point: PointView<'_>) -> bool {
-        self.low_query_levels.is_some_and(|low| match judged.cmp(&state.tracker.level()) {
+        self.low_result_levels.is_some_and(|low| match judged.cmp(&state.tracker.level()) {
             Ordering::Less => state.kept.is_none(),
             Ordering::Equal => false,
             Ordering::Greater => low[judged as usize - 1] && !point.group.tags().is_empty(),

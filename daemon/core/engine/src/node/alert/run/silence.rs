@@ -89,7 +89,8 @@ impl Evaluator {
             let until = out.plausible(point.time).minus(Duration(1));
             self.pass_time(&mut tracked.slot, until, out);
         }
-        tracked.repeats.add(judgement.level, point.time, shared);
+        let state = self.conditions_for(point.group).state_of(point);
+        tracked.repeats.add(judgement.level, state, point.time, shared);
     }
 
     /// Drops the point of a pending alert unless its value holds.
