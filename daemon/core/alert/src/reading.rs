@@ -36,6 +36,9 @@ pub struct Reading {
     /// For a received alert: the longest time for which any of its copies was valid.
     #[serde(default)]
     pub valid_minutes: u32,
+    /// For a received alert: the highest level below its own that is firing, too.
+    #[serde(default)]
+    pub lower_level: Level,
 }
 
 impl Reading {
@@ -67,6 +70,7 @@ impl Reading {
             },
             stale_since: None,
             valid_minutes: 0,
+            lower_level: Level::Ok,
         }
     }
 

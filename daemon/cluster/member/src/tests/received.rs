@@ -172,6 +172,39 @@ fn a_restart_ends_nothing_and_keeps_a_long_validity() {
 }
 
 #[test]
+fn a_restart_keeps_a_lower_level_that_is_still_firing() {
+    let mut world = world(1);
+    post(&mut world, 0, "alertname=A,severity=critical", 240);
+    post(&mut world, 0, "alertname=A,severity=warning", 3_600);
+    world.kill(0);
+    world.start(0);
+    world.run(MINUTE);
+    post(&mut world, 0, "alertname=A,severity=critical", 0);
+    world.run(20 * MINUTE);
+    assert_eq!(sent(&world), [Critical, Warning]);
+}
+
+#[test]
+fn an_alert_that_is_resolved_during_the_wait_is_sent_only_if_it_fires_again() {
+    for fires_again in [false, true] {
+        let mut world = World::cluster(1);
+        let spec = json!({"id": "h", "topic": TOPIC, "kind": "post", "options": {"url": "http://r"},
+            "notify": {"wait": "30s"}});
+        let spec = Arc::new(HandlerSpec::from_json(spec.to_string().as_bytes()).expect("JSON"));
+        world.command(0, Command::PutHandler { spec, create: true, file: None }).expect("valid");
+        world.run(MINUTE);
+        post(&mut world, 0, "alertname=A", 240);
+        post(&mut world, 0, "alertname=A", 0);
+        world.run(MINUTE);
+        if fires_again {
+            post(&mut world, 0, "alertname=A", 3_600);
+        }
+        world.run(10 * MINUTE);
+        assert_eq!(sent(&world), Vec::from_iter(fires_again.then_some(Critical)));
+    }
+}
+
+#[test]
 fn an_isolated_member_ends_nothing() {
     let mut world = world(3);
     post(&mut world, 0, "alertname=A", 240);

@@ -73,6 +73,8 @@ pub(super) enum Change {
 pub(super) struct Marks {
     /// The highest level that hasn't been resolved.
     pub(super) true_level: Level,
+    /// The highest one of them below the state's level.
+    pub(super) lower_level: Level,
     pub(super) stale_since: Option<Time>,
     pub(super) valid_minutes: u32,
 }
@@ -82,6 +84,7 @@ impl Marks {
         let reading = state.reading.as_deref();
         Self {
             true_level: state.true_level(),
+            lower_level: reading.map_or(Level::Ok, |reading| reading.lower_level),
             stale_since: reading.and_then(|reading| reading.stale_since),
             valid_minutes: reading.map_or(0, |reading| reading.valid_minutes).max(DEFAULT_MINUTES),
         }
@@ -139,8 +142,14 @@ impl Leases {
         self.by_level.retain(|lease| lease.level <= level || may_rise(lease));
 
         if let Some(state) = state.filter(|_| level != Level::Ok && self.get(level).is_none()) {
+            let Marks { lower_level, valid_minutes, .. } = Marks::from_state(state);
+            if lower_level != Level::Ok && self.get(lower_level).is_none() {
+                let lower = self.get_or_add(lower_level);
+                lower.valid_minutes = valid_minutes;
+                lower.assume_renewal(now.into());
+            }
             let lease = self.get_or_add(level);
-            lease.valid_minutes = Marks::from_state(state).valid_minutes;
+            lease.valid_minutes = valid_minutes;
             if state.is_recovering() {
                 lease.status = LeaseStatus::Resolved;
             }
@@ -205,8 +214,11 @@ impl Leases {
     pub(super) fn marks(&self, now: Now, state: &Body, trust: Trust) -> Marks {
         let old = Marks::from_state(state);
         let Some(own) = self.get(state.level) else { return old };
-        let mut reached = self.iter().filter(|lease| lease.level <= state.level);
-        let unresolved = reached.find(|lease| lease.status != LeaseStatus::Resolved);
+        let highest_unresolved = |is_wanted: fn(&Level, &Level) -> bool| {
+            let unresolved = self.iter().filter(|lease| lease.status != LeaseStatus::Resolved);
+            let mut levels = unresolved.map(|lease| lease.level);
+            levels.find(|level| is_wanted(level, &state.level)).unwrap_or(Level::Ok)
+        };
         let stale_since = if own.is_resolved() || Instant::from(now) < own.expires {
             None
         } else if trust.marks_stale && own.expiry() <= Instant::from(now) {
@@ -216,7 +228,8 @@ impl Leases {
             old.stale_since
         };
         Marks {
-            true_level: unresolved.map_or(Level::Ok, |lease| lease.level),
+            true_level: highest_unresolved(Level::le),
+            lower_level: highest_unresolved(Level::lt),
             stale_since,
             valid_minutes: self
                 .iter()

@@ -142,6 +142,7 @@ impl Events {
         let mut reading = old.cloned().unwrap_or_else(|| Reading::from_body(&state.body));
         reading.time = self.now.wall.max(state.body.read_at());
         reading.level = marks.true_level;
+        reading.lower_level = marks.lower_level;
         reading.stale_since = marks.stale_since;
         reading.valid_minutes = marks.valid_minutes;
         if let Some(copy) = copy {
