@@ -196,7 +196,11 @@ impl Candidate {
         if self.event.body.level <= reported || self.hold(situation, reported).is_some() {
             return self.released.take().is_some();
         }
-        if self.true_level <= released {
+        // A received alert that is resolved stays for minutes, but has ended as far as `wait` goes.
+        let is_waiting = self.event.body.source.is_received()
+            && reported == Level::Ok
+            && situation.facts.now < self.eligible(situation.policy).plus(situation.policy.wait);
+        if self.true_level <= released || is_waiting {
             return false;
         }
         self.released = Some(self.current(situation.facts, self.true_level));

@@ -27,10 +27,12 @@ pub(super) fn write(method: &Method, uri: &Uri, status: StatusCode, duration: Du
     }
 }
 
-/// True for what a healthy member answers all day: writes, and the reads of probes, Prometheus, the
-/// operator and the status page.
+/// True for what a healthy member answers all day: writes, alerts, and the reads of probes,
+/// Prometheus, the operator and the status page.
 fn is_routine(method: &Method, path: &str, status: StatusCode) -> bool {
-    status < StatusCode::BAD_REQUEST && (method.is_safe() || needs_of_write(method, path).is_some())
+    let is_write = needs_of_write(method, path).is_some()
+        || (method == Method::POST && path.ends_with("/api/v2/alerts"));
+    status < StatusCode::BAD_REQUEST && (method.is_safe() || is_write)
 }
 
 /// Returns the URI without the values that may be credentials.
@@ -68,6 +70,7 @@ mod tests {
         for (method, path, status, is_logged) in [
             (Method::POST, "/subscription/write", 204, false),
             (Method::POST, "/api/v2/write", 204, false),
+            (Method::POST, "/topics/t/api/v2/alerts", 200, false),
             (Method::HEAD, "/kapacitor/v1/ping", 204, false),
             (Method::GET, "/metrics", 200, false),
             (Method::GET, "/kapacitor/v1/cluster", 200, false),

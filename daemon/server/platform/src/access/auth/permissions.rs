@@ -118,10 +118,12 @@ impl Caller {
             return self.name().to_owned();
         }
         let name = if name.is_empty() { "anonymous" } else { name };
-        match self.address.to_canonical() {
-            address if address.is_loopback() => format!("{name} (localhost)"),
-            address => format!("{name} ({address})"),
-        }
+        let place = match self.address.to_canonical() {
+            address if address.is_loopback() => " (localhost)".to_owned(),
+            address => format!(" ({address})"),
+        };
+        // A client that updates a silence claims the name that it has read there.
+        format!("{}{place}", name.strip_suffix(&place).unwrap_or(name))
     }
 
     pub fn has(&self, needs: Needs) -> bool {
