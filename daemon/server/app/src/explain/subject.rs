@@ -11,7 +11,7 @@ use notify::{Field, Matchers, Selector};
 
 use super::incident::{self, IncidentAt};
 use super::selection::SeriesSelection;
-use super::{Access, ExplainError, ExplainResult, Question, never_fired};
+use super::{Access, ExplainError, ExplainResult, Question, never_fired, received};
 use crate::App;
 use crate::status::alerts::{AlertSnapshot, ListedAlert, Selection};
 
@@ -53,6 +53,12 @@ pub(super) async fn find(app: &App, question: &Question) -> ExplainResult<Subjec
         return Ok(subject);
     }
     if !Matchers::are_in(task) {
+        if !task.is_empty()
+            && let Some(id) = received::id_by_name(app, task, matchers).await?
+            && let Some(subject) = find_by_id(app, question, "", &id).await?
+        {
+            return Ok(subject);
+        }
         let mut error = unknown_task(app, task);
         if question.access == Access::Alerts
             && let ExplainError::UnknownTask { advice, .. } = &mut error
@@ -129,8 +135,24 @@ fn named_task(app: &App, matchers: &Matchers) -> String {
     }
 }
 
-/// An empty `task` stands for any task.
+/// An empty `task` stands for any task. The ID of a received alert may lack its fingerprint.
 async fn find_alert(
+    app: &App,
+    question: &Question,
+    task: &str,
+    id: &str,
+) -> ExplainResult<Option<Subject>> {
+    let found = find_by_id(app, question, task, id).await?;
+    if found.is_none()
+        && task.is_empty()
+        && let Some(id) = received::complete_id(app, id).await?
+    {
+        return find_by_id(app, question, task, &id).await;
+    }
+    Ok(found)
+}
+
+async fn find_by_id(
     app: &App,
     &Question { at, access, .. }: &Question,
     task: &str,

@@ -23,7 +23,8 @@ const MAX_ALERTS: usize = 50_000;
 const RECENT: Duration = Duration::from_secs(24 * 3600);
 
 /// A selector for current alerts. Its `alert` may also be the id of a group's messages, which
-/// stands for the alerts that are in that group now.
+/// stands for the alerts that are in that group now, or that of a received alert without its
+/// fingerprint.
 #[derive(Default)]
 pub struct Selection {
     /// The selector. Its `alert` is empty if it was the id of a group.
@@ -72,9 +73,12 @@ impl Selection {
     pub async fn resolve(app: &App, selector: &Selector) -> Result<Self, Gone> {
         let mut selector = selector.clone();
         let id = selector.alert.clone();
-        let group = app.member.look(move |member| member.group_alerts(&id)).await?;
+        let look = move |member: &Member| (member.group_alerts(&id), complete_id(member, &id));
+        let (group, complete) = app.member.look(look).await?;
         if group.is_some() {
             selector.alert.clear();
+        } else if let Some(id) = complete {
+            selector.alert = id.to_string();
         }
         Ok(Self { selector, group })
     }
@@ -96,6 +100,19 @@ impl Selection {
                 && matches(alert)
         }
     }
+}
+
+/// The ID of the only firing alert that has this ID, with or without a fingerprint.
+fn complete_id(member: &Member, id: &str) -> Option<Str> {
+    if id.is_empty() {
+        return None;
+    }
+    let is_named = |alert: &CurrentAlert| {
+        let spelled = alert.id.rsplit_once('@').map(|(spelled, _)| spelled);
+        *alert.id == *id || (alert.origin.source.is_received() && spelled == Some(id))
+    };
+    let mut ids = member.firing_alerts(is_named).into_iter().map(|alert| alert.id);
+    ids.next().filter(|first| ids.all(|other| other == *first))
 }
 
 impl AlertSnapshot {
@@ -223,7 +240,7 @@ impl<'a> ListedAlert<'a> {
         Self { hold: Some(held.hold), ..Self::plain(&held.alert) }
     }
 
-    /// When it fires at the earliest, if it is pending.
+    /// When it fires, if it is pending. The time has passed if the alert waits for data.
     pub fn due(&self) -> Option<Time> {
         match self.hold? {
             Hold::Pending(due) => Some(due),
