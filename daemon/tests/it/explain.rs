@@ -115,6 +115,70 @@ async fn a_condition_that_was_true_for_less_than_for_is_named() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_for_that_waits_for_a_point_has_no_time_and_names_the_barrier() {
+    let member = Daemon::start().await;
+    define(&member, "m", ".for(20s)").await;
+    let healthy = [120, 110, 95, 93].map(|age| ("m,host=a v=1", age));
+    write_aged(&member, &[&healthy[..], &[("m,host=a v=99", 70)]].concat()).await;
+    let pending = explains(&member, "task=m", "pending", "with the next point").await;
+    let page = member.page("/ui/task?id=m").await;
+
+    write_aged(&member, &[("m,host=a v=1", 10)]).await;
+    let reset = explains(&member, "task=m", "within-limit", "no point confirmed it").await;
+    for said in [pending, reset] {
+        assert!(said["details"].to_string().contains("|barrier().idle(20s)"), "{said}");
+    }
+    assert!(page.contains("becomes CRITICAL when more data confirms it"), "{page}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_time_at_which_a_sensor_fires_includes_the_lateness() {
+    let member = Daemon::start().await;
+    member.define_log_handler("t", "file", &member.path("alerts")).await;
+    define(&member, "m", ".for(5m)").await;
+    write_aged(&member, &[("m,host=a v=99", 0)]).await;
+    let said = explains(&member, "task=m", "pending", "becomes CRITICAL in 5m").await;
+    assert!(said["details"].to_string().contains("for late points"), "{said}");
+    assert!(said.to_string().contains("sends it as soon as it fires"), "{said}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_received_alert_is_found_by_its_name_or_without_its_fingerprint() {
+    let member = Daemon::start().await;
+    // An ID spells out only the beginning of the labels.
+    let long = "x".repeat(100);
+    let labels = [
+        json!({"alertname": "Disk", "instance": "db7", "team": "db"}),
+        json!({"alertname": "Disk", "instance": "db8", "team": "db"}),
+        json!({"alertname": "Long", "a": long, "b": "1"}),
+        json!({"alertname": "Long", "a": long, "b": "2"}),
+    ];
+    let body = json!(labels.map(|labels| json!({"labels": labels}))).to_string();
+    let headers = [("Authorization", &*member.login()), ("Content-Type", "application/json")];
+    request(member.http(), "POST", "/api/v2/alerts", &headers, body.as_bytes()).await.success();
+    member.shows("/kapacitor/v1/history", "db7").await;
+
+    let short = "Disk:instance=db7,team=db";
+    let shared = format!("Long:a={}", &long[..93]);
+    for (query, status, text) in [
+        ("task=Disk&match=instance=db7", 200, "instance=db7"),
+        (&format!("task={short}"), 200, "instance=db7"),
+        (&format!("alert={short}"), 200, "instance=db7"),
+        ("task=Disk", 400, "2 alerts match"),
+        (&format!("task={shared}"), 400, "2 alerts match"),
+        ("task=Disk&match=instance=db9", 404, "no task or alert"),
+        ("task=Disk:instance=db7", 404, "no task or alert"),
+    ] {
+        let answer = member.ask("GET", &format!("/explain?{query}"), "").await;
+        assert!(answer.status == status && answer.text().contains(text), "{query}: {answer:?}");
+    }
+    for (id, count) in [(short, 1), (&shared, 0), ("Disk:instance=db8", 0)] {
+        let said = member.send("POST", "/acknowledgements", &json!({"alert": id})).await.json();
+        assert_eq!(said["acknowledgements"].as_array().map(Vec::len), Some(count), "{id}: {said}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_join_names_the_input_that_has_stopped() {
     let member = Daemon::with(&[("[task]", "lateness", "'0s'")]).await;
     let script = r#"var mem = stream|from('mem').groupBy('host')

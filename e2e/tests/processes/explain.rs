@@ -221,6 +221,87 @@ fn an_alert_that_needed_no_further_point_has_a_cause() {
     explains(&member, "errors", "host=db1 -at 1m", "not-judged", "The replay reaches CRITICAL");
 }
 
+/// Writes a burst of lines at uneven times, as a log does.
+fn write_log(influxd: &Influxd, series: &str) {
+    let now = SystemTime::UNIX_EPOCH.elapsed().expect("after 1970").as_millis();
+    let lines = [900, 899, 850, 400, 398, 10].map(|age| format!("{series} {}000000\n", now - age));
+    influxd.write("telegraf", &lines.concat());
+}
+
+fn wait_for_level(member: &Member, task: &str, level: &str) {
+    until(&format!("{task} has been {level}"), || {
+        let history = member.json(&format!("/history?task={task}"))?.to_string();
+        history.contains(&format!(r#""level":"{level}""#)).then_some(()).ok_or(history)
+    });
+}
+
+#[test]
+fn a_window_that_has_recovered_without_a_point_is_empty() {
+    let (member, influxd) = site_with_lateness("1s");
+    let count = r#"|window().period(2s).every(2s)|count('v')|alert().crit(lambda: "count" > 3)"#;
+    member.define("errors", &script("errors", &format!("{count}.topic('t')")));
+    write_log(&influxd, "errors,host=db1 v=1");
+    wait_for_level(&member, "errors", "OK");
+    explains(&member, "errors", "host=db1", "within-limit", "false for count=0");
+    let said = member.cli(&["explain", "errors"]).out;
+    assert!(said.contains("holds 0 points"), "{said}");
+}
+
+#[test]
+fn a_join_that_has_recovered_by_its_fill_shows_the_filled_value() {
+    let (member, influxd) = site_with_lateness("1s");
+    let join = r#"|join(stream|from('reqs').groupBy('host')).as('e', 'r').fill(0.0)
+        |alert().crit(lambda: "e.n" > 0.1 * "r.n").topic('t')"#;
+    member.define("errs", &script("errs", join));
+    influxd.write("telegraf", "errs,host=db1 n=50\nreqs,host=db1 n=100");
+    wait_for_level(&member, "errs", "CRITICAL");
+    influxd.write("telegraf", "reqs,host=db1 n=100");
+    wait_for_level(&member, "errs", "OK");
+    explains(&member, "errs", "host=db1", "within-limit", "false for e.n=0, r.n=100");
+}
+
+#[test]
+fn a_batch_alert_has_a_cause_although_its_last_query_has_no_rows() {
+    let (member, influxd) = site_with_lateness("1s");
+    let cases = [
+        ("high", "mean", r#""v" > 90"#, ", with v=99"),
+        ("low", "count", r#""v" < 1"#, "v=0, because a query returned no rows"),
+    ];
+    for (task, function, condition, _) in cases {
+        let script = format!(
+            "batch|query('SELECT {function}(v) AS v FROM telegraf.autogen.jobs').period(5s)
+             .every(1s).align()|alert().crit(lambda: {condition}).topic('{task}')"
+        );
+        member.define_of("batch", task, &script);
+    }
+    write_log(&influxd, "jobs v=99");
+    wait_for_level(&member, "low", "CRITICAL");
+    for (task, _, _, text) in cases {
+        until(&format!("{task}: {text}"), || {
+            let said = member.cli(&["explain", task]).out;
+            let is_named = said.contains(text) && said.contains("returned no results");
+            is_named.then_some(()).ok_or(said)
+        });
+    }
+}
+
+#[test]
+fn the_cli_shows_no_pending_time_that_has_passed() {
+    let member = Member::start();
+    member.define("log", &script("log", "ALERT.for(20s)"));
+    let now = SystemTime::UNIX_EPOCH.elapsed().expect("after 1970").as_secs();
+    let lines = [(1, 120), (1, 110), (1, 95), (1, 93), (99, 70)]
+        .map(|(value, age)| format!("log,host=db1 v={value} {}000000000\n", now - age));
+    member.write(&lines.concat()).expect("written");
+    let listed = until("the alert is pending", || {
+        let said = member.cli(&["list", "alerts"]).out;
+        if said.contains("pending") { Ok(said) } else { Err(said) }
+    });
+    assert!(!listed.contains("until"), "{listed}");
+    let said = member.cli(&["show", "log"]).out;
+    assert!(said.contains("log/db1 becomes CRITICAL when more data confirms it"), "{said}");
+}
+
 #[test]
 fn the_hour_before_shows_resets_and_a_series_that_has_stopped() {
     let (member, influxd) = site();
@@ -412,10 +493,15 @@ fn series_are_looked_up_in_the_influxdb_that_has_their_database() {
 }
 
 fn site() -> (Member, Influxd) {
+    site_with_lateness("30s")
+}
+
+fn site_with_lateness(lateness: &str) -> (Member, Influxd) {
     let influxd = Influxd::start();
     influxd.query("CREATE DATABASE telegraf");
     let mut member = Member::prepare();
     follow(&mut member, &influxd);
+    member.set("[task]", "lateness", &format!("{lateness:?}"));
     member.set("[task]", "catch-up", "\"0s\"").run();
     gets_points(&member, &influxd);
     (member, influxd)

@@ -47,6 +47,11 @@ pub(crate) fn now() -> Time {
     Time(i64::try_from(Timestamp::now().as_nanosecond()).unwrap_or(i64::MAX))
 }
 
+/// True for an RFC 3339 time that has passed.
+pub(crate) fn is_past(text: &str) -> bool {
+    text.parse::<Time>().is_ok_and(|time| time < now())
+}
+
 /// Converts an RFC 3339 time to Go's RFC 822 layout: `14 Jul 17 02:40 UTC`.
 pub(crate) fn rfc822(text: &str, zone: &TimeZone) -> String {
     reformat(text, "%d %b %y %H:%M %Z", zone)

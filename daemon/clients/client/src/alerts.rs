@@ -53,7 +53,7 @@ pub struct Alert {
     pub tags: BTreeMap<Str, Str>,
     /// Empty for an alert that is in no topic.
     pub message: Str,
-    /// When a pending alert fires at the earliest.
+    /// When a pending alert fires. The time has passed if the alert waits for data.
     pub due: Option<String>,
     pub silenced_until: Option<String>,
     pub acknowledged_by: Option<Str>,

@@ -73,7 +73,7 @@ pub struct PendingAlert {
     pub id: String,
     /// The level that it waits for.
     pub level: Level,
-    /// When it fires at the earliest.
+    /// When it fires. The time has passed if the alert waits for data.
     pub due: String,
 }
 

@@ -284,8 +284,7 @@ impl Inquiry<'_> {
             try_join_all(stories.into_iter().map(complete)).await?.into_iter().unzip();
         let awaited = if is_active { None } else { samples.awaited };
         let mut waits_for = awaited.or(missing.into_iter().flatten().next());
-        let is_stored = samples.is_stored || !samples.rows.is_empty();
-        let mut series = self.conclude(stories, is_stored).await?;
+        let mut series = self.conclude(stories, samples.is_stored).await?;
 
         let mistake = findings.iter().find(|finding| is_about_data(finding));
         let mistake = mistake.map(|finding| words::no_data(&finding.to_string()));
@@ -420,6 +419,7 @@ impl Inquiry<'_> {
                     is_inhibited: false,
                     is_of_whole_group: false,
                     no_data_since: None,
+                    fires_at: None,
                 };
                 state.add(node.id, tags.clone(), GroupState::Active(Box::new(active)));
             }
@@ -445,10 +445,14 @@ impl Inquiry<'_> {
                 return None;
             }
             let point = sample.point()?;
-            points::before(self, point, copy.lookback(), point.time).await.ok()
+            // Timers and other inputs go on after the last point, until its effect has ended.
+            let lookback = copy.lookback();
+            let end = sources.now.clamp(point.time, point.time.plus(lookback).plus(lookback));
+            Some((points::before(self, point, lookback, end).await.ok()?, end))
         };
         let (past, deliveries) = tokio::join!(past, handlers::deliveries(self, story.active));
-        if let Some(trace) = past.and_then(|past| block_in_place(|| copy.trace_past(sample, &past)))
+        if let Some((past, end)) = past
+            && let Some(trace) = block_in_place(|| copy.trace_past(sample, &past, end))
         {
             story = rule::tell(sample, path, &trace, state, sources);
         }

@@ -7,7 +7,7 @@ use jiff::tz::TimeZone;
 use notify::{Field, Matcher};
 
 use crate::command::{Call, Command, CommandResult, FORMAT, Failure};
-use crate::dates::reformat;
+use crate::dates::{is_past, reformat};
 use crate::flags::Flag;
 use crate::selector::{
     ALERT, LEVEL, MATCHERS_OR_IDS, TAG, TASK, TOPIC, change_and_report, report_lines,
@@ -84,7 +84,7 @@ async fn list(call: Call) -> CommandResult {
 fn row(alert: &Alert, zone: &TimeZone) -> [String; 6] {
     let time = |time: &str| reformat(time, "%b %d %H:%M", zone);
     let name = alert.state.name();
-    let until = alert.due.as_ref().or(alert.silenced_until.as_ref());
+    let until = alert.due.as_ref().filter(|due| !is_past(due)).or(alert.silenced_until.as_ref());
     let mut state = match (until, &alert.acknowledged_by) {
         (Some(until), _) => format!("{name} until {}", time(until)),
         (None, Some(author)) => format!("{name} by {author}"),

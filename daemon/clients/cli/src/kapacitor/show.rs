@@ -5,7 +5,7 @@ use jiff::tz::TimeZone;
 
 use super::{dbrp, var_format};
 use crate::command::{Call, Command, CommandResult, FORMAT};
-use crate::dates::rfc822;
+use crate::dates::{is_past, rfc822};
 use crate::flags::Flag;
 use crate::table::{self, left};
 
@@ -92,6 +92,9 @@ pub(super) fn render_task(task: &Task) -> String {
 
 fn render_pending(Task { id, pending, .. }: &Task) -> String {
     let line = |PendingAlert { id, level, due }: &PendingAlert| {
+        if is_past(due) {
+            return format!("Pending: {id} becomes {level} when more data confirms it\n");
+        }
         format!("Pending: {id} becomes {level} at {}\n", rfc822(due, &TimeZone::UTC))
     };
     let more = pending.len().saturating_sub(MAX_PENDING);

@@ -403,7 +403,7 @@ impl<H: Held> RunningNode for TimeWindow<H> {
         let full_at = (!self.is_full).then(|| self.origin.unwrap_or(now).plus(self.window.period));
         let is_doubtful = self.has_run && !self.is_full;
         for (group, buffer) in self.groups.iter() {
-            let points = buffer.points.count();
+            let points = self.count_current(group, &buffer.points);
             let own_start = self.first_period.start_of(group);
             let full_at = own_start.map(|start| start.plus(self.window.period)).or(full_at);
             let is_doubtful = is_doubtful || own_start.is_some();

@@ -77,6 +77,9 @@ pub struct ActiveAlert {
     /// False if the series of its group have different alert ids.
     pub is_of_whole_group: bool,
     pub no_data_since: Option<Time>,
+    /// When it enters the pending level unless a point comes first. This includes the lateness.
+    #[serde(default)]
+    pub fires_at: Option<Time>,
 }
 
 /// Takes the tags of a group, and its state.

@@ -451,10 +451,11 @@ pub(super) fn queued(
 
 /// When a handler will send an alert that is still pending.
 fn plan_of(handler: &Handler) -> String {
-    let Some(policy) = handler.policy() else { return "sends it immediately".to_owned() };
+    let at_once = "sends it as soon as it fires".to_owned();
+    let Some(policy) = handler.policy() else { return at_once };
     let mut parts = vec![match policy.after.unwrap_or_default().0.saturating_add(policy.wait.0) {
-        0 => "sends it immediately".to_owned(),
-        delay => format!("sends it after {}", Duration(delay)),
+        0 => at_once,
+        delay => format!("sends it {} after it fires", Duration(delay)),
     }];
     for (option, phrase) in [("during", "only during"), ("except", "except during")] {
         let periods = handler.spec().notify.as_ref().and_then(|notify| notify.get(option));

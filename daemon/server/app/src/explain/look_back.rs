@@ -37,8 +37,6 @@ const AFTER_RISE: Duration = Duration::from_secs(900);
 /// The least time that a look back may take.
 const MIN_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(10);
 
-const NOT_STORED: &str = "the task's points are not available in InfluxDB";
-
 /// The course of a series around an incident, or why it is not known.
 pub(super) struct Past<'a> {
     /// The alert node, if it is known.
@@ -68,8 +66,15 @@ impl Past<'_> {
 
     /// The recorded values that the conditions read, or else the first ones.
     pub(super) fn values(&self, record: &AlertRecord) -> String {
-        let is_read = |name: &Str| self.path.is_none_or(|path| words::is_read(path, name));
-        words::recorded_fields(record.fields.iter().filter(|(name, _)| is_read(name)))
+        words::recorded_fields(record.fields.iter().filter(|(name, _)| self.is_read(name)))
+    }
+
+    fn has_zero(&self, record: &AlertRecord) -> bool {
+        record.fields.iter().any(|(name, value)| self.is_read(name) && value.as_f64() == Some(0.0))
+    }
+
+    fn is_read(&self, field: &Str) -> bool {
+        self.path.is_none_or(|path| words::is_read(path, field))
     }
 }
 
@@ -96,7 +101,11 @@ pub(super) async fn extend(
         let past = if is_stored {
             around(inquiry, slice::from_ref(story.path), &story.sample.tags, &incident).await
         } else {
-            Past { path: Some(story.path), ..Past::unknown(NOT_STORED) }
+            let why = match inquiry.task.kind {
+                TaskKind::Stream => "the task's points are not available in InfluxDB",
+                TaskKind::Batch => "InfluxDB hasn't answered the task's query",
+            };
+            Past { path: Some(story.path), ..Past::unknown(why) }
         };
         why_paged(inquiry.app, Some(&inquiry.task), &incident, &past).await?
     } else {
@@ -177,6 +186,7 @@ pub(super) async fn why_paged(
     let evidence = Evidence {
         incident,
         values: &past.values(rise),
+        may_lack_rows: task.is_some_and(|task| task.kind == TaskKind::Batch) && past.has_zero(rise),
         silences: &silences,
         acknowledgements: &acknowledgements,
         edits: &known_edits(task, edits),
@@ -291,13 +301,16 @@ async fn replay<'a>(
             TaskKind::Stream => {
                 let tags = shared_tags(&inquiry.plan, series);
                 points = points::between(inquiry, &tags, start, times.end).await?;
+                if points.is_empty() {
+                    return Err("InfluxDB has no data from that time".to_owned());
+                }
             }
             TaskKind::Batch => {
                 rows = queries::earlier(inquiry, times.end.since(start), times.end).await?.rows;
+                if rows.is_empty() {
+                    return Ok(BTreeMap::new());
+                }
             }
-        }
-        if points.is_empty() && rows.is_empty() {
-            return Err("InfluxDB has no data from that time".to_owned());
         }
         let task = block_in_place(|| copy.watch(series, &points, &rows, times.end, &recorder))?;
         // An earlier timer may have started before the data that was read.

@@ -80,6 +80,7 @@ pub(super) async fn latest(inquiry: &Inquiry<'_>) -> ExplainResult<Samples> {
         }
     }
 
+    samples.is_stored = true;
     let rows = std::mem::take(&mut samples.rows);
     let wanted = rows.iter().filter(|rows| is_selected(inquiry, rows));
     samples.add(wanted.map(|rows| Sample {

@@ -40,6 +40,8 @@ pub(super) struct Evidence<'a> {
     pub(super) incident: &'a IncidentAt,
     /// The values that raised the level, such as `free=3`. May be empty.
     pub(super) values: &'a str,
+    /// The task makes queries, and one of those values is zero.
+    pub(super) may_lack_rows: bool,
     /// The silences that match the alert at that level.
     pub(super) silences: &'a [Silence],
     /// The known acknowledgements of the alert's id.
@@ -88,6 +90,8 @@ pub(super) enum Reason<'a> {
     Spike(Period<'a>),
     Lasting(Period<'a>),
     KeptResetting(&'a Course, Resets),
+    /// The values that raised the level. A replay lacks them, because it makes up no zeros.
+    NoRows(&'a str),
     /// The values that raised the level, and why no more is known.
     Unknown(&'a str, String),
 }
@@ -121,7 +125,7 @@ pub(super) fn why_paged<'a>(evidence: &Evidence<'a>) -> Vec<Reason<'a>> {
             reasons.push(if is_spike { Reason::Spike(period) } else { Reason::Lasting(period) });
             reasons.extend(resets);
         }
-        Err(why) => reasons.push(Reason::Unknown(evidence.values, why)),
+        Err(reason) => reasons.push(reason),
     }
 
     let mut recent = earlier.filter(|edit| rise.raised.since(edit.at) <= RECENT_EDIT);
@@ -193,16 +197,20 @@ fn acknowledgement<'a>(evidence: &Evidence<'a>) -> Option<Reason<'a>> {
     (last.level < rise.level).then_some(Reason::RoseAfterAcknowledgement(last, rise.level))
 }
 
-/// The error says why the period is not known.
-fn period<'a>(evidence: &Evidence<'a>) -> Result<Period<'a>, String> {
+/// The error is the reason to give if the period is not known.
+fn period<'a>(evidence: &Evidence<'a>) -> Result<Period<'a>, Reason<'a>> {
+    let unknown = |why: &str| Reason::Unknown(evidence.values, why.to_owned());
     let rise = evidence.incident.rise();
     let mut later = evidence.edits.iter().filter(|edit| edit.at > rise.raised);
     if let Some(edit) = later.find(|edit| edit.kind != EditKind::Enabled) {
-        return Err(format!("{edit}, and the previous version isn't stored"));
+        return Err(unknown(&format!("{edit}, and the previous version isn't stored")));
     }
-    let course = evidence.course?;
+    let course = evidence.course.map_err(unknown)?;
     let streak = course.streak(rise.level, rise.time).ok_or_else(|| {
-        format!("the data now in InfluxDB doesn't reach {} at that time", rise.level)
+        if evidence.may_lack_rows {
+            return Reason::NoRows(evidence.values);
+        }
+        unknown(&format!("the data now in InfluxDB doesn't reach {} at that time", rise.level))
     })?;
     Ok(Period { course, level: rise.level, streak, values: evidence.values })
 }
@@ -320,6 +328,10 @@ impl fmt::Display for Reason<'_> {
                 write!(f, "{}.", period.values())
             }
             Self::KeptResetting(course, resets) => write_resets(f, course, resets),
+            Self::NoRows(values) => write!(
+                f,
+                "It fired with {values}, because a query returned no rows, which counts as zero."
+            ),
             Self::Unknown("", why) => write!(f, "The cause is unknown: {why}."),
             Self::Unknown(values, why) => {
                 write!(f, "It fired with {values}, but the cause is unknown: {why}.")

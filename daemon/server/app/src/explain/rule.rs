@@ -397,7 +397,7 @@ impl<'a, 'b> Walk<'a, 'b> {
             Some(active) if reaches(active) => "has been met",
             _ if self.state.outage.is_some() => "not evaluated while InfluxDB is down",
             _ if self.facts.stalled.is_some() => "not evaluated while the join waits",
-            _ if self.facts.is_judged => "has not been met",
+            _ if self.facts.is_judged => "wasn't met by the last value",
             _ => "not evaluated yet",
         }
     }
@@ -406,7 +406,7 @@ impl<'a, 'b> Walk<'a, 'b> {
         let AlertPath { alert: node, options, .. } = self.path;
         let level = active.alert.level;
         if let Some(((since, next), delay)) = active.pending.zip(options.delay) {
-            let due = since.plus(delay);
+            let due = active.fires_at.unwrap_or(since.plus(delay));
             let when = match active.has_timer {
                 _ if due > self.now => format!("at {}", time(due)),
                 true => "after the lateness".to_owned(),

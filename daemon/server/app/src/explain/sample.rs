@@ -43,7 +43,7 @@ pub(super) struct Samples {
     pub(super) all: Vec<Sample>,
     /// The results of the queries, also for the series that are not selected.
     pub(super) rows: Vec<Rows>,
-    /// The points come from InfluxDB, so it has earlier ones, too.
+    /// InfluxDB has delivered the points or answered the queries, so it has earlier data, too.
     pub(super) is_stored: bool,
     /// The reason why no series has data.
     pub(super) absence: Option<Verdict>,

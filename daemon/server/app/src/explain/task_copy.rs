@@ -91,12 +91,7 @@ impl TaskCopy {
         replay: Option<Str>,
         time_limit: std::time::Duration,
     ) -> Result<Self, String> {
-        // The copy gets its points in order. But a replay needs the lateness for its timers, and a
-        // rolling aggregate would have a result before all series of its group have reported.
-        let has_lateness =
-            replay.is_some() || inquiry.plan.features().contains(&Feature::RollingAggregates);
         let settings = Settings {
-            lateness: if has_lateness { inquiry.settings.lateness } else { Duration(0) },
             has_run: false,
             replay,
             inhibitors: Inhibitors::default(),
@@ -120,7 +115,13 @@ impl TaskCopy {
     }
 
     pub(super) fn trace_latest(&self, sample: &Sample, samples: &Samples) -> Trace {
-        let Some(mut task) = self.start(&sample.tags) else { return Trace::default() };
+        // The latest points may be old, and must not be dropped for that. But without lateness, a
+        // rolling aggregate would have a result before all series of its group have reported.
+        let mut settings = self.settings.clone();
+        if !self.plan.features().contains(&Feature::RollingAggregates) {
+            settings.lateness = Duration(0);
+        }
+        let Some(mut task) = self.start(&sample.tags, &settings) else { return Trace::default() };
         let now = clock::now();
         match &sample.data {
             Data::Unknown(_) => {}
@@ -141,14 +142,19 @@ impl TaskCopy {
         Trace { nodes: finish(task, now), has_past: false }
     }
 
-    /// Plays each point at its own time. Returns `None` if that takes too long.
-    pub(super) fn trace_past(&self, sample: &Sample, points: &[Arc<Point>]) -> Option<Trace> {
-        let end = points.last()?.time;
+    /// Plays each point at its own time, and the timers until `end`. Returns `None` if that takes
+    /// too long.
+    pub(super) fn trace_past(
+        &self,
+        sample: &Sample,
+        points: &[Arc<Point>],
+        end: Time,
+    ) -> Option<Trace> {
         let task = self.play(&sample.tags, points, &[], end, &EmptyWorld)?;
         Some(Trace { nodes: finish(task, end), has_past: true })
     }
 
-    /// Like [`Self::trace_past`], but lets the time pass until `end`, and returns the state, too.
+    /// Like [`Self::trace_past`], but leaves held points waiting, and returns the state, too.
     pub(super) fn replay(
         &self,
         sample: &Sample,
@@ -191,7 +197,7 @@ impl TaskCopy {
         end: Time,
         watcher: &impl Watcher,
     ) -> Option<Task> {
-        let mut task = self.start(series)?;
+        let mut task = self.start(series, &self.settings)?;
         let mut now =
             points.first().map(|point| point.time).or(rows.first().map(|rows| rows.at))?;
         for point in points {
@@ -227,14 +233,14 @@ impl TaskCopy {
         None
     }
 
-    fn start(&self, series: &Tags) -> Option<Task> {
-        let mut task = Task::start(&self.plan, &self.settings).ok()?;
+    fn start(&self, series: &Tags, settings: &Settings) -> Option<Task> {
+        let mut task = Task::start(&self.plan, settings).ok()?;
         task.start_trace(series.clone());
         Some(task)
     }
 }
 
-/// Releases the points that a script with a lateness of its own still holds, and returns the trace.
+/// Releases the points that still wait for the lateness, and returns the trace.
 fn finish(mut task: Task, now: Time) -> Vec<NodeTrace> {
     while let Some(due) = task.next_release() {
         task.release_held(now.max(due), &EmptyWorld);

@@ -2225,7 +2225,7 @@ components:
           type: string
           format: date-time
           nullable: true
-          description: The earliest time that a pending alert can fire.
+          description: When a pending alert fires if its condition stays true. It's in the past if the alert waits for more data.
         silenced-until: {type: string, format: date-time, nullable: true}
         acknowledged-by: {type: string, nullable: true}
         no-data-since: {type: string, format: date-time, nullable: true}

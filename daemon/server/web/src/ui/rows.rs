@@ -142,7 +142,9 @@ fn alert_line(
                     (rule_link(&alert.origin.task, filter))
                     (tag_links(&tags, filter))
                     @if alert.is_recovering { span .badge { "recovering" } " " }
-                    @if let Some(due) = listed.due() { span { "becomes " (alert.level.name()) " at " (moment(due)) } " " }
+                    @if let Some(due) = listed.due() {
+                        span { "becomes " (alert.level.name()) @if due > now { " at " (moment(due)) } @else { " when more data confirms it" } } " "
+                    }
                     @if let Some(end) = silenced_until {
                         span { "silence ends in " (period(end.since(now))) } " "
                     }

@@ -9,7 +9,7 @@ use crate::message::GroupedPoint;
 use crate::snapshot::codec::codec;
 
 /// The levels that an alert waits for.
-#[derive(Clone)]
+#[derive(Clone, Default)]
 pub(super) struct Pending {
     pub(super) id: Str,
     /// For INFO, WARNING and CRITICAL: the time since which the conditions have given that level or
@@ -17,9 +17,11 @@ pub(super) struct Pending {
     since: [Option<Time>; 3],
     /// The last point, if its values hold until the next one.
     pub(super) point: Option<GroupedPoint>,
+    /// The wall-clock time at which its timer is due. It's for display only, and isn't saved.
+    pub(super) fires_at: Option<Time>,
 }
 
-codec!(Pending { id, since, point });
+codec!(Pending { id, since, point; ..Self::default() });
 
 impl Pending {
     /// The highest level that the alert waits for.
@@ -114,7 +116,9 @@ impl Delay {
         match pending {
             _ if since == [None; 3] => *pending = None,
             Some(pending) => pending.since = since,
-            None => *pending = Some(Box::new(Pending { id: id(), since, point: None })),
+            None => {
+                *pending = Some(Box::new(Pending { id: id(), since, point: None, fires_at: None }));
+            }
         }
         entered
     }

@@ -100,6 +100,13 @@ impl<H: Held> TimeWindow<H> {
         }
     }
 
+    /// The number of a group's `points`, without those that its closed windows have left behind.
+    pub(super) fn count_current(&self, group: &Group, points: &H) -> usize {
+        let closed = self.watches.groups.get(group).and_then(|watch| watch.closed);
+        let start = closed.map(|end| end.minus(self.window.period));
+        points.count() - points.count_old(|time| Some(time) < start)
+    }
+
     /// The end of the next window to close, given that of the `open` one. `None` if the group sleeps.
     fn next_end(&self, open: Time, watch: &Watch) -> Option<Time> {
         let Some(closed) = watch.closed else { return Some(open) };

@@ -46,6 +46,7 @@ fn evidence(incident: &IncidentAt) -> Evidence<'_> {
     Evidence {
         incident,
         values: "v=99",
+        may_lack_rows: false,
         silences: &[],
         acknowledgements: &[],
         edits: &[],

@@ -13,23 +13,46 @@ use crate::explain::words::{self, age, count, length, sentence, time};
 /// missed it.
 const IN_TRANSIT: Duration = Duration::from_secs(60);
 
+/// The longest idle time that is suggested for a barrier.
+const MAX_IDLE: Duration = Duration::from_secs(60);
+
 pub(super) fn not_firing(cause: Cause, why: &str) -> Verdict {
     let yet = matches!(cause, Cause::NotJudged | Cause::WindowNotFull | Cause::Pending);
     cause.because(sentence(&format!("Not firing{}: {why}", if yet { " yet" } else { "" })))
 }
 
-/// The verdict on an alert whose condition was true, but not for as long as `.for()` requires.
+/// The verdict on an alert whose condition was true, but has never completed `.for()`.
 pub(in crate::explain) fn too_short(path: &AlertPath, reset: &TimerReset) -> Verdict {
     let condition = path.options.conditions.iter().find(|(level, _)| *level == reset.level);
+    let condition =
+        condition.map_or_else(|| "the condition".to_owned(), |(_, own)| words::condition(own));
+    let [since, end] = [reset.since, reset.at].map(time);
+    let delay = path.options.delay.unwrap_or_default();
+    if reset.at.since(reset.since) <= delay {
+        let why = format!(
+            "{condition} became true at {since}, but was false again at {end}, so it didn't last \
+             for the {delay} that .for() requires"
+        );
+        return not_firing(Cause::WithinLimit, &why);
+    }
+
     let why = format!(
-        "{} became true at {}, but was false again at {}, so it didn't last for the {} that .for() \
-         requires",
-        condition.map_or_else(|| "the condition".to_owned(), |(_, own)| words::condition(own)),
-        time(reset.since),
-        time(reset.at),
-        path.options.delay.unwrap_or_default()
+        "{condition} became true at {since}, but no point confirmed it after the {delay} that \
+         .for() requires, and it was false again at {end}"
     );
-    not_firing(Cause::WithinLimit, &why)
+    with_barrier_advice(not_firing(Cause::WithinLimit, &why), path)
+}
+
+/// Adds why `.for()` needs a point, unless the alert judges computed results or has a barrier.
+fn with_barrier_advice(verdict: Verdict, path: &AlertPath) -> Verdict {
+    if path.before.iter().any(|node| node.remembers || ["query", "barrier"].contains(&node.kind)) {
+        return verdict;
+    }
+    let idle = path.options.delay.unwrap_or_default().min(MAX_IDLE);
+    verdict.with_detail(format!(
+        "The task takes this series for a log or a host, so .for() only completes with a point. If \
+         its value holds until the next point, add |barrier().idle({idle}) before the alert."
+    ))
 }
 
 impl Walk<'_, '_> {
@@ -126,19 +149,24 @@ impl Walk<'_, '_> {
     fn pending(&self) -> Option<Verdict> {
         let active = self.facts.active?;
         let (since, level) = active.pending?;
-        let due = since.plus(self.path.options.delay?);
+        let end = since.plus(self.path.options.delay?);
+        let due = active.fires_at.unwrap_or(end);
         if due > self.now {
             let rest = length(due.since(self.now));
             let why = format!("the alert becomes {level} in {rest} if its condition stays true");
-            return Some(not_firing(Cause::Pending, &why));
+            let mut verdict = not_firing(Cause::Pending, &why);
+            verdict.details.extend((due > end).then(|| {
+                let wait = length(due.since(end));
+                format!(".for() ends at {}. The task then waits {wait} for late points.", time(end))
+            }));
+            return Some(verdict);
         }
         if active.has_timer {
             let why = format!("the alert becomes {level} once the task has waited for late points");
             return Some(not_firing(Cause::Pending, &why));
         }
         let why = format!("the alert becomes {level} with the next point that meets its condition");
-        let detail = ".for() completes without a point only for a sensor that reports changes.";
-        Some(not_firing(Cause::Pending, &why).with_detail(detail))
+        Some(with_barrier_advice(not_firing(Cause::Pending, &why), self.path))
     }
 
     fn deadman(&self) -> Option<Verdict> {

@@ -24,7 +24,7 @@ pub struct HeldAlert {
 /// The reason why an alert is held.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Hold {
-    /// `.for()` waits for a point of this time or later.
+    /// `.for()` waits for its timer at this time, or else for a point of this time or later.
     Pending(Time),
     Inhibited,
 }
@@ -119,7 +119,8 @@ impl Evaluator {
             return None;
         }
         let (since, level) = pending.next()?;
-        let hold = Hold::Pending(since.plus(self.alert_for_tags(&state.last.tags).delay?));
+        let end = since.plus(self.alert_for_tags(&state.last.tags).delay?);
+        let hold = Hold::Pending(pending.fires_at.unwrap_or(end));
         Some(HeldAlert { alert: self.as_if_firing(state, &pending.id, level, since), hold })
     }
 
@@ -158,6 +159,7 @@ impl Evaluator {
             is_inhibited: self.is_inhibited(state),
             is_of_whole_group: self.templates.group_determines_id(point, &last.name),
             no_data_since: last.no_data_since(now),
+            fires_at: pending.as_ref().and_then(|pending| pending.fires_at),
         }))
     }
 

@@ -42,7 +42,7 @@ impl AlertNode {
     pub(super) fn set_timer(&mut self, group: &Group, out: &mut Out<'_>) {
         let shared = self.states.repeats;
         let alerts = self.states.in_group_mut(group);
-        let waits = alerts.filter_map(|tracked| self.evaluator.next_wait(tracked, shared, out));
+        let waits = alerts.filter_map(|tracked| self.evaluator.plan_wait(tracked, shared, out));
         let due = waits.map(|wait| wait.due).min();
         out.set_timer(group, due.map(|due| Timer { due, basis: Basis::Silence }));
     }
@@ -54,7 +54,7 @@ impl AlertNode {
         let mut next = None;
         for tracked in states.in_group_mut(group) {
             let mut passed = None;
-            while let Some(wait) = evaluator.next_wait(tracked, shared, out)
+            while let Some(wait) = evaluator.plan_wait(tracked, shared, out)
                 && passed < Some(wait.time)
             {
                 if wait.due > due {
@@ -107,6 +107,20 @@ impl Evaluator {
         {
             pending.point = None;
         }
+    }
+
+    /// Like [`Self::next_wait`], and lets a pending alert show when it fires.
+    fn plan_wait(
+        &self,
+        tracked: &mut Tracked,
+        shared: SharedRepeats,
+        out: &Out<'_>,
+    ) -> Option<Wait> {
+        let wait = self.next_wait(tracked, shared, out);
+        if let Some(pending) = tracked.slot.as_mut().and_then(|state| state.pending.as_mut()) {
+            pending.fires_at = wait.map(|wait| wait.due);
+        }
+        wait
     }
 
     /// Returns `None` if the alert waits for nothing, or for a point.
