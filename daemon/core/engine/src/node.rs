@@ -26,7 +26,7 @@ mod group_by;
 pub(crate) mod http_out;
 mod http_post;
 pub(crate) mod influxdb_out;
-mod influxql;
+pub(crate) mod influxql;
 pub(crate) mod join;
 pub(crate) mod k8s_autoscale;
 pub(crate) mod kapacitor_loopback;
@@ -377,6 +377,10 @@ pub(crate) trait RunningNode: Send {
     /// The frontier has reached the timer that was [set](Out::set_timer) for a group. `due` is that
     /// of the timer.
     fn pass_silence(&mut self, _group: &Group, _due: Time, _out: &mut Out<'_>) {}
+
+    /// The query behind an input has emitted a whole result. Its later ones have at least the time
+    /// `next`, in all groups.
+    fn query_answered(&mut self, _input: usize, _next: Time, _out: &mut Out<'_>) {}
 
     /// Sets the timers of all groups, which aren't part of the node's state.
     fn set_timers(&mut self, _out: &mut Out<'_>) {}

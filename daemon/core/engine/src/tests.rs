@@ -122,7 +122,7 @@ pub(crate) fn plan(script: &str, vars: &BTreeMap<String, Var>) -> Result<Plan, S
     plan_of(TaskType::Stream, script, vars)
 }
 
-fn plan_of(
+pub(crate) fn plan_of(
     task_type: TaskType,
     script: &str,
     vars: &BTreeMap<String, Var>,

@@ -4,6 +4,7 @@ use model::{Duration, Group, Time};
 
 use super::{Graph, Limited, Out, Slot, dispatch, first};
 use crate::message::Message;
+use crate::plan::Link;
 use crate::source::Sources;
 use crate::task::{NoTopics, TimeSlice, World};
 use crate::timers::{Basis, Timer};
@@ -134,6 +135,13 @@ impl Out<'_> {
             let (alert, out) = first(slots, self.context, self.world);
             dispatch(alert, out, message.borrowed());
         }
+    }
+
+    /// See [`crate::node::RunningNode::query_answered`].
+    pub(crate) fn report_answered(&mut self, Link { node, input }: Link, next: Time) {
+        let slots = &mut self.tail[node - self.info.id - 1..];
+        let (join, mut out) = first(slots, self.context, self.world);
+        join.query_answered(input, next, &mut out);
     }
 
     /// True if an alert of this group is firing or pending in a later node.

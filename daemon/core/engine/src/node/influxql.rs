@@ -145,12 +145,12 @@ impl From<Running> for Function {
     }
 }
 
-struct InfluxQl {
+pub(crate) struct InfluxQl {
     function: Function,
     field: Str,
     /// Name of the result; by default the function's name.
     name: Option<Str>,
-    point_times: bool,
+    pub(crate) point_times: bool,
 }
 
 impl NodeDefinition for InfluxQl {

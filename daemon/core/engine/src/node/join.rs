@@ -123,13 +123,15 @@ impl NodeDefinition for Join {
     }
 
     fn start(&self, start: &StartContext<'_>) -> Result<Box<dyn RunningNode>, String> {
+        let silence = Silence::new(self, start);
+        let first_name = silence.as_ref().and_then(|_| start.plan.name_in_ids(start.name));
         Ok(Box::new(JoinNode {
             join: self.clone(),
-            merger: Merger::new(self)?,
+            merger: Merger::new(self, first_name)?,
             matching: (!self.on.is_empty())
                 .then(|| Matching::new(&self.on, self.inputs, start.lateness())),
             barriers: self.barriers(start),
-            silence: Silence::new(self, start),
+            silence,
             groups: Groups::default(),
             held: 0,
             doubts: vec![Doubt::None; self.inputs],
@@ -326,13 +328,17 @@ impl JoinNode {
         self.emit_ready(&group, None, out);
     }
 
-    /// The time of the oldest data that waits in a group, and the timer that fills it. With `on`,
-    /// the group is one of those tags.
+    /// The time of the oldest data that waits in a group. With `on`, the group is one of those tags.
+    fn oldest(&self, group: &Group) -> Option<Time> {
+        match &self.matching {
+            Some(matching) => matching.oldest(group),
+            None => self.groups.get(group)?.times.keys().next().copied(),
+        }
+    }
+
+    /// The [oldest](Self::oldest) time, and the timer that fills it.
     fn next_fill(&self, group: &Group, out: &Out<'_>) -> Option<(Time, Timer)> {
-        let time = match &self.matching {
-            Some(matching) => matching.oldest(group)?,
-            None => *self.groups.get(group)?.times.first_key_value()?.0,
-        };
+        let time = self.oldest(group)?;
         Some((time, self.silence.as_ref()?.timer(group, time, out)?))
     }
 
@@ -459,6 +465,20 @@ impl RunningNode for JoinNode {
             out.with_doubt(doubt, |out| self.fill(group, time, out));
         }
         self.set_timer(group, out);
+    }
+
+    fn query_answered(&mut self, input: usize, next: Time, out: &mut Out<'_>) {
+        let Some(silence) = &mut self.silence else { return };
+        silence.note_answer(input, next);
+        let groups: Vec<_> =
+            silence.progress.groups.iter().map(|(group, _)| group.clone()).collect();
+        for group in &groups {
+            while let Some(time) = self.oldest(group)
+                && self.silence.as_ref().is_some_and(|silence| silence.is_answered(group, time))
+            {
+                self.fill(group, time, out);
+            }
+        }
     }
 
     fn set_timers(&mut self, out: &mut Out<'_>) {

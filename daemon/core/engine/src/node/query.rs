@@ -31,6 +31,7 @@ use crate::ClockStep;
 use crate::effect::{Answer, NodeRequest};
 use crate::graph::Out;
 use crate::message::GroupedPoint;
+use crate::plan::Link;
 use crate::size::{Allowance, Measurement};
 use crate::snapshot::codec::{Codec as _, Decoded, Decoder, codec};
 use crate::snapshot::{Resumption, SavedFields, SnapshotOrigin};
@@ -152,8 +153,10 @@ impl NodeDefinition for QueryDefinition {
         }
         let readers = start.plan.silence_readers(start.name);
         let readers = readers.filter(|_| start.settings.lateness.0 > 0);
+        let totals = statement.totals(start.plan.totals_after(start.name));
         Ok(Box::new(QueryNode {
-            empty: EmptyGroups::new(statement.totals().zip(readers)),
+            empty: EmptyGroups::new(totals.zip(readers)),
+            joins: start.plan.joins_after(start.name),
             statement,
             schedule,
             next,
@@ -242,6 +245,8 @@ struct QueryNode {
     next: Next,
     recovery: Recovery,
     empty: EmptyGroups,
+    /// See [`crate::Plan::joins_after`].
+    joins: Box<[(Link, Duration)]>,
     /// See [`crate::Plan::expiring_after`].
     expiring: Box<[usize]>,
     /// The time of the last query that was answered since the task started.
@@ -261,6 +266,16 @@ impl QueryNode {
         self.points += batch.points.len() as i64;
         out.report_activity(&self.expiring, SourceActivity::Data);
         out.batch(batch);
+    }
+
+    /// Lets outer joins fill the groups that the result for `tick` lacks.
+    fn notify_joins(&self, tick: Time, out: &mut Out<'_>) {
+        let Some(next) = self.schedule.after(tick).filter(|_| out.acts_on_silence()) else {
+            return;
+        };
+        for (join, shift) in &*self.joins {
+            out.report_answered(*join, self.statement.earliest_time(next).plus(*shift));
+        }
     }
 
     /// True if an outage has held back queries that the node has yet to make up.
@@ -364,6 +379,7 @@ impl RunningNode for QueryNode {
                 self.empty.add_found(tick, batch, deferred, out);
             }
             batches[found..].iter().for_each(|batch| out.filled(batch));
+            self.notify_joins(tick, out);
             self.empty.handle_result(tick, &self.statement, out);
         };
         match in_gap {

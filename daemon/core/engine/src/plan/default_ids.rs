@@ -27,6 +27,16 @@ impl Plan {
         })
     }
 
+    /// The measurement of a join's first input, if the IDs of a later alert contain that name.
+    pub(crate) fn name_in_ids(&self, join: &str) -> Option<Str> {
+        let join = self.node_named(join)?;
+        let reads_name = |node: &PlannedNode| {
+            node.get().is_some_and(Alert::id_has_measurement)
+                && self.ancestors(node).any(|before| before.id == join.id)
+        };
+        self.name_at(join).filter(|_| self.nodes.iter().any(reads_name))
+    }
+
     /// The node, and the nodes before each `|` that leads to it.
     pub(super) fn ancestors<'a>(
         &'a self,

@@ -4,8 +4,9 @@
 use tick::TaskType;
 use tick::ast::{BinaryOp, Expr, ExprKind, Program};
 
-use super::{Plan, PlannedNode};
+use super::{JoinInput, Plan, PlannedNode};
 use crate::node::alert::Alert;
+use crate::node::join::Join;
 
 impl Plan {
     /// Describes each mistake, beginning with its line. `program` is the script of the plan.
@@ -25,11 +26,35 @@ impl Plan {
                 .renamed_field(node)
                 .into_iter()
                 .chain(in_template)
-                .chain(self.useless_expiry(node));
+                .chain(self.useless_expiry(node))
+                .chain(self.waiting_join(node));
             found.extend(texts.map(|text| (node.pos.line, text)));
         }
         found.sort();
         found.into_iter().map(|(line, text)| format!("line {line}: {text}")).collect()
+    }
+
+    /// Returns advice if the node is an outer join that waits for the next point of a silent input.
+    fn waiting_join(&self, node: &PlannedNode) -> Option<String> {
+        let waits = node.get::<Join>()?.is_outer()
+            && self.join_inputs(&node.name).contains(&JoinInput::Other)
+            && self.barrier_intervals(&node.name).iter().all(Option::is_none);
+        let advice = match self.task_type() {
+            TaskType::Stream => {
+                "add |barrier().idle(1m) to the end of each input that can go idle, with a \
+                 duration longer than its usual gap between points"
+            }
+            TaskType::Batch => {
+                "join the queries or their aggregates without usePointTimes, and put nodes such \
+                 as groupBy and flatten after the join"
+            }
+        };
+        waits.then(|| {
+            format!(
+                "this join only fills in for an idle input when that input's next point arrives, \
+                 so results can be hours late ({advice})"
+            )
+        })
     }
 
     /// Returns advice if the node needs a field that its parent has replaced with a result.
@@ -81,7 +106,7 @@ fn duration_comparison(expr: &Expr) -> Option<(u32, String)> {
 mod tests {
     use std::collections::BTreeMap;
 
-    use crate::tests::plan;
+    use crate::tests::{plan, plan_of};
 
     #[test]
     fn likely_mistakes_are_found() {
@@ -125,6 +150,34 @@ mod tests {
             };
             assert_eq!(found.len(), expected.iter().count(), "{nodes}: {found:?}");
             assert!(found.iter().all(is_expected), "{nodes}: {found:?}");
+        }
+    }
+
+    #[test]
+    fn an_outer_join_that_waits_for_the_next_point_is_reported() {
+        let stream = "stream|from()";
+        let batch = "batch|query('SELECT v FROM d.r.m').period(1m).every(1m)";
+        let barrier = Some("|barrier().idle(1m)");
+        let reorder = Some("after the join");
+        for (source, nodes, fill, expected) in [
+            (stream, "", "0.0", None),
+            (stream, "|window().period(1m).every(1m)|sum('v')", "0.0", None),
+            (stream, "|flatten()", "0.0", barrier),
+            (stream, "|sum('v')", "'null'", barrier),
+            (stream, "|sum('v')", "'none'", None),
+            (stream, "|sum('v')|barrier().idle(1m)", "0.0", None),
+            (batch, "", "0.0", None),
+            (batch, "|shift(1m)|sum('v')", "0.0", None),
+            (batch, "|groupBy('host')", "0.0", reorder),
+            (batch, "|max('v').usePointTimes()", "0.0", reorder),
+        ] {
+            let script = format!("{source}{nodes}|join({source}{nodes}).as('a', 'b').fill({fill})");
+            let program = tick::parse(&script).expect(&script);
+            let task_type = program.task_type().expect(&script);
+            let plan = plan_of(task_type, &script, &BTreeMap::new()).expect(&script);
+            let found = plan.likely_mistakes(&program);
+            assert_eq!(found.len(), expected.iter().count(), "{script}: {found:?}");
+            assert!(found.concat().contains(expected.unwrap_or("")), "{script}: {found:?}");
         }
     }
 }

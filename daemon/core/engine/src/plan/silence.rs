@@ -8,14 +8,16 @@ use tick::lambda::Reduction;
 
 use super::first_window::levels_met_by_zero;
 use super::tags::condition_of;
-use super::{Plan, PlannedNode};
+use super::{Link, Plan, PlannedNode};
 use crate::group::Grouping;
 use crate::node::Edge;
 use crate::node::alert::Alert;
 use crate::node::from::FromDefinition;
+use crate::node::influxql::InfluxQl;
 use crate::node::join::Join;
 use crate::node::query::QueryDefinition;
 use crate::node::rolling::Rolling;
+use crate::node::shift::Shift;
 use crate::source::Sources;
 use crate::task::Settings;
 
@@ -62,6 +64,8 @@ pub(crate) enum JoinInput {
     Points,
     /// It has the results of a window that closes without points. One may come again, corrected.
     Windows,
+    /// It has the results of a query, which tells the join when it has been answered.
+    Query,
     /// A node holds its data until the next point, or a barrier decides.
     Other,
 }
@@ -173,11 +177,54 @@ impl Plan {
                 JoinInput::Points
             } else if source.is_some_and(|node| self.closes_without_points(node)) {
                 JoinInput::Windows
+            } else if self.query_behind(last).is_some() {
+                JoinInput::Query
             } else {
                 JoinInput::Other
             }
         };
         self.node_named(name).into_iter().flat_map(PlannedNode::parents).map(describe).collect()
+    }
+
+    /// The inputs of outer joins that get the results of this query, each with its `shift`.
+    pub(crate) fn joins_after(&self, name: &str) -> Box<[(Link, Duration)]> {
+        let joins = self.nodes.iter().filter(|node| node.get().is_some_and(Join::is_outer));
+        let inputs = joins.flat_map(|join| {
+            join.parents().iter().enumerate().filter_map(|(input, id)| {
+                let (query, shift) = self.query_behind(&self.nodes[*id])?;
+                (*query.name == *name).then_some((Link { node: join.id, input }, shift))
+            })
+        });
+        inputs.collect()
+    }
+
+    /// The query whose results a node emits without delay, and how far their times have moved.
+    fn query_behind<'a>(&'a self, last: &'a PlannedNode) -> Option<(&'a PlannedNode, Duration)> {
+        let mut shift = 0_i64;
+        for node in std::iter::once(last).chain(self.chain_before(last)) {
+            match node.kind.label {
+                "query" => return Some((node, Duration(shift))),
+                "shift" => shift = shift.saturating_add(node.get::<Shift>()?.by.0),
+                // It holds batches until the next result.
+                "groupby" => return None,
+                _ if node.get::<InfluxQl>().is_some_and(|call| call.point_times) => return None,
+                label if label == "delete" || passes_series(node) || self.passes_silence(node) => {}
+                _ => return None,
+            }
+        }
+        None
+    }
+
+    /// The labels of the nodes that count or sum the rows of this query for an alert.
+    pub(crate) fn totals_after(&self, name: &str) -> impl Iterator<Item = &'static str> {
+        let is_total = move |node: &&PlannedNode| {
+            let mut chain = std::iter::once(*node).chain(self.chain_before(node));
+            let source = chain.find(|before| !self.passes_silence(before));
+            matches!(node.kind.label, "count" | "sum")
+                && source.is_some_and(|source| *source.name == *name)
+                && self.silence_readers(&node.name).is_some()
+        };
+        self.nodes.iter().filter(is_total).map(|node| node.kind.label)
     }
 
     pub(crate) fn window_silence(&self, name: &str) -> Option<WindowSilence> {

@@ -18,7 +18,7 @@ use tick::TaskType;
 use self::reference::{Change, RULES, Rule};
 use self::sources::{Sample, Source};
 use super::{Bench, ordered_settings, plan_of};
-use crate::{Answer, ClockStep, Outage, Series, Settings, SnapshotOrigin};
+use crate::{Answer, ClockStep, Hold, Outage, Series, Settings, SnapshotOrigin};
 
 /// Times are in seconds since this one, which is a multiple of every period.
 const START: Time = Time(1_800_000_000_000_000_000);
@@ -38,23 +38,17 @@ struct Site {
     /// The level of each event of host `a`, and when it was sent.
     sent: Vec<(Level, i64)>,
     outage: Range<i64>,
-    /// Queries for the last points of series fail.
-    refuses_last_points: bool,
+    /// The queries with this text fail.
+    refused: Option<&'static str>,
 }
 
 impl Site {
     fn start(script: &str, settings: &Settings) -> Self {
-        let kind = if script.starts_with("batch") { TaskType::Batch } else { TaskType::Stream };
+        let kind = if script.contains("batch") { TaskType::Batch } else { TaskType::Stream };
         let plan = plan_of(kind, script, &BTreeMap::new()).expect(script);
         let mut bench = Bench::from_plan(&plan, settings).expect(script);
         bench.clock = START;
-        Self {
-            bench,
-            stored: Vec::new(),
-            sent: Vec::new(),
-            outage: 0..0,
-            refuses_last_points: false,
-        }
+        Self { bench, stored: Vec::new(), sent: Vec::new(), outage: 0..0, refused: None }
     }
 
     fn pass_until(&mut self, end: i64) {
@@ -90,15 +84,16 @@ impl Site {
 
     fn collect(&mut self) {
         self.bench.drain();
-        while let Some(token) = self.bench.open.pop() {
-            let statement = self.bench.log.lines().rfind(|line| line.starts_with("query"));
-            let statement = statement.expect("a query is open");
-            let answer = if self.refuses_last_points && statement.contains("SELECT *") {
-                Answer::Failed("timeout".into())
-            } else {
-                Answer::Series(self.answer(statement))
-            };
-            self.bench.task.handle_answer(self.bench.clock, token, answer, &self.bench.topics);
+        while !self.bench.open.is_empty() {
+            let tokens = std::mem::take(&mut self.bench.open).into_iter().rev();
+            let statements = self.bench.log.lines().rev().filter(|line| line.starts_with("query"));
+            let answers = statements.map(|statement| match self.refused {
+                Some(text) if statement.contains(text) => Answer::Failed("timeout".into()),
+                _ => Answer::Series(self.answer(statement)),
+            });
+            for (token, answer) in tokens.zip(answers).collect::<Vec<_>>() {
+                self.bench.task.handle_answer(self.bench.clock, token, answer, &self.bench.topics);
+            }
             self.bench.drain();
         }
         let now = second(self.bench.clock);
@@ -108,18 +103,20 @@ impl Site {
         self.sent.extend(levels);
     }
 
-    /// Knows the count of bad samples by host, and the last points of each series.
+    /// Knows the samples of each host and their count, and the last points of each series.
     fn answer(&self, statement: &str) -> Vec<Series> {
         let times: Vec<Time> = statement.split('\'').filter_map(|text| text.parse().ok()).collect();
         let is_count = statement.contains("count(");
+        let name = if statement.contains("d.r.all") { "all" } else { "m" };
+        let is_filtered = statement.contains("v > 5");
         let limit = statement
             .split_once("LIMIT ")
             .and_then(|(_, rest)| rest.split(|c: char| !c.is_ascii_digit()).next()?.parse().ok());
         let limit = limit.unwrap_or(usize::MAX);
         let mut rows = BTreeMap::<_, Vec<Time>>::new();
-        for sample in self.stored.iter().filter(|sample| sample.is_bad() || !is_count) {
+        for sample in self.stored.iter().filter(|sample| sample.is_bad() || !is_filtered) {
             if (times[0]..times[1]).contains(&at(sample.time)) {
-                let result = if is_count { "" } else { sample.result };
+                let result = if statement.contains("SELECT *") { sample.result } else { "" };
                 rows.entry((sample.host, result)).or_default().push(at(sample.time));
             }
         }
@@ -135,7 +132,7 @@ impl Site {
             } else {
                 found.iter().rev().take(limit).map(row).collect()
             };
-            Series { name: "m".into(), tags: tags.clone(), points }
+            Series { name: name.into(), tags: tags.clone(), points }
         };
         rows.into_iter().map(series).collect()
     }
@@ -198,6 +195,20 @@ fn a_sensor_with_several_healthy_states_is_no_log() {
         let Site { sent, .. } = Site::start(&script, &ordered_settings()).play(&samples, true);
         assert_eq!(sent.len(), expected, "{condition}: {sent:?}");
     }
+}
+
+#[test]
+fn a_pending_sensor_is_listed_with_the_time_at_which_it_fires() {
+    let script = format!("stream|from().groupBy('host'){DOOR}");
+    let mut site = Site::start(&script, &ordered_settings());
+    site.write(&[point(1, 6, 9)]);
+    for _ in 0..2 {
+        let holds: Vec<_> = site.bench.task.held_alerts(at(6)).map(|held| held.hold).collect();
+        assert_eq!(holds, [Hold::Pending(at(156))]);
+        site.bench.restore(&site.bench.snapshot(), SnapshotOrigin::Peer);
+    }
+    site.pass_until(200);
+    assert_eq!(site.sent, [(Level::Critical, 156)]);
 }
 
 #[test]

@@ -16,11 +16,14 @@ pub(super) struct Merger {
     /// The value for fields of a missing input. `None` drops incomplete sets.
     fill: Option<Value>,
     stream_name: Str,
+    /// The measurement of a set that lacks the first input. With that of another input, an alert
+    /// would get another ID, and never recover.
+    first_name: Option<Str>,
     tolerance: Duration,
 }
 
 impl Merger {
-    pub(super) fn new(join: &Join) -> Result<Self, String> {
+    pub(super) fn new(join: &Join, first_name: Option<Str>) -> Result<Self, String> {
         let fill = match &join.fill {
             Some(tick::Value::String(word)) => match &**word {
                 "none" => None,
@@ -33,14 +36,18 @@ impl Merger {
         };
         let input = |name| (format!("{name}{}", join.delimiter), FxHashMap::default());
         let inputs = join.names.iter().map(input).collect();
-        Ok(Self { inputs, fill, stream_name: join.stream_name.clone(), tolerance: join.tolerance })
+        let stream_name = join.stream_name.clone();
+        Ok(Self { inputs, fill, stream_name, first_name, tolerance: join.tolerance })
     }
 
     pub(super) fn emit(&mut self, set: &Set, time: Time, group: &Group, out: &mut Out<'_>) {
         let merged = match set.slots.iter().flatten().next() {
-            Some(Message::Point(first)) => self.point(set, &first.point, time, group),
+            Some(Message::Point(first)) => {
+                let name = self.name(set, &first.point.name, out);
+                self.point(set, &first.point, name, time, group)
+            }
             Some(Message::Batch(first)) => {
-                let name = self.name(&first.name);
+                let name = self.name(set, &first.name, out);
                 let points = self.points(set, group).into();
                 Some(Message::Batch(Batch { name, group: group.clone(), tmax: time, points }))
             }
@@ -51,8 +58,13 @@ impl Merger {
         }
     }
 
-    fn name(&self, first: &Str) -> Str {
-        if self.stream_name.is_empty() { first } else { &self.stream_name }.clone()
+    /// `present` is the measurement of the first input that the set has.
+    fn name(&self, set: &Set, present: &Str, out: &Out<'_>) -> Str {
+        match &self.first_name {
+            _ if !self.stream_name.is_empty() => self.stream_name.clone(),
+            Some(first) if set.slots[0].is_none() && out.acts_on_silence() => first.clone(),
+            _ => present.clone(),
+        }
     }
 
     /// Merges the fields of all inputs. A missing input gets the field names of `like` with the
@@ -72,7 +84,14 @@ impl Merger {
         Some(Fields::from_unsorted(merged))
     }
 
-    fn point(&mut self, set: &Set, first: &Point, time: Time, group: &Group) -> Option<Message> {
+    fn point(
+        &mut self,
+        set: &Set,
+        first: &Point,
+        name: Str,
+        time: Time,
+        group: &Group,
+    ) -> Option<Message> {
         let fields = set.slots.iter().map(|slot| match slot {
             Some(Message::Point(point)) => Some(&point.point.fields),
             _ => None,
@@ -80,7 +99,7 @@ impl Merger {
         let point = Point {
             database: first.database.clone(),
             retention_policy: first.retention_policy.clone(),
-            name: self.name(&first.name),
+            name,
             tags: group.tags().clone(),
             fields: self.fields(fields, &first.fields)?,
             time,

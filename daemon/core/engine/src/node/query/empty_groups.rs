@@ -1,4 +1,5 @@
-//! Decides what it means that a query of counts and sums finds fewer points for a group, or none.
+//! Decides what it means that a query finds fewer points for a group, or none, if the query itself or
+//! a later node counts or sums them.
 //!
 //! A group has no rows if its log is silent, or if none of its points matches, and then it gets a
 //! zero. But it also has none if its host is down, and a lower result if the host went down within
@@ -299,7 +300,7 @@ impl EmptyGroups {
         let Some(Counted { name, zeros, zero_since, .. }) = self.counted.groups.get(group) else {
             return;
         };
-        let batch = statement.constant_batch(name, group, zeros, tick);
+        let batch = statement.zeros(name, group, zeros, tick);
         out.silence(|out| out.batch(&batch));
         let wait = self.rule.map_or_default(|(_, readers)| readers.wait);
         if zero_since.is_none_or(|since| tick.since(since) >= wait) {

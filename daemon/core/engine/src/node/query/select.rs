@@ -12,6 +12,7 @@ pub(super) struct Select {
     head: String,
     /// The text after `FROM`.
     pub(super) measurements: String,
+    pub(super) has_subquery: bool,
     /// `None` unless the statement only counts or sums the points of its measurements.
     pub(super) totals: Option<Totals>,
     /// The text after `WHERE`; may be empty.
@@ -29,6 +30,16 @@ pub(super) struct Select {
 pub(super) enum Totals {
     OnlyCounts,
     WithSums,
+}
+
+impl Totals {
+    pub(super) fn of_function(name: &str) -> Option<Self> {
+        match &*name.to_ascii_lowercase() {
+            "count" => Some(Self::OnlyCounts),
+            "sum" => Some(Self::WithSums),
+            _ => None,
+        }
+    }
 }
 
 /// The maximum nesting of parentheses. Subqueries are parsed recursively.
@@ -114,12 +125,14 @@ impl Select {
         let tail =
             clauses.iter().find(|(name, _)| !["FROM", "WHERE", "GROUP", "FILL"].contains(name));
         let head_end = after.map_or(end, |at| tokens[at].start);
+        let has_subquery = measurements.iter().any(|token| token.kind == TokenKind::Symbol('('));
         Ok(Self {
             text: text[tokens[0].start..end].to_owned(),
             head: text[tokens[0].start..head_end].trim().to_owned(),
             measurements: cut("FROM", 1).to_owned(),
+            has_subquery,
             totals: totals(text, tokens.get(1..clauses[from].1).unwrap_or_default())
-                .filter(|_| measurements.iter().all(|token| token.kind != TokenKind::Symbol('('))),
+                .filter(|_| !has_subquery),
             condition: cut("WHERE", 1).to_owned(),
             fill: cut("FILL", 0).to_owned(),
             tail: tail.map_or("", |(_, at)| text[tokens[*at].start..end].trim()).to_owned(),
@@ -173,11 +186,8 @@ fn totals(text: &str, columns: &[Token]) -> Option<Totals> {
         // Anything after the call, as in `count(a) / count(b)`, may make the result something else.
         let closes = |token: &&Token| token.kind == TokenKind::Symbol(')');
         let has_rest = call.iter().skip_while(|token| !closes(token)).any(|token| !closes(&token));
-        match call.first().filter(|_| call.len() > 1 && !has_rest)? {
-            function if is_word(function, "count") => Some(Totals::OnlyCounts),
-            function if is_word(function, "sum") => Some(Totals::WithSums),
-            _ => None,
-        }
+        let function = call.first().filter(|_| call.len() > 1 && !has_rest)?;
+        Totals::of_function(word(text, function))
     };
     let all = columns.split(|token| token.kind == TokenKind::Symbol(',')).map(of_column);
     all.collect::<Option<Vec<_>>>()?.into_iter().max()

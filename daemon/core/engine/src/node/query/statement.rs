@@ -201,22 +201,33 @@ impl Statement {
     }
 
     /// The result of a group if all its rows have these fields.
-    pub(super) fn constant_batch(
-        &self,
-        name: &Str,
-        group: &Group,
-        fields: &Fields,
-        tick: Time,
-    ) -> Batch {
+    fn constant_batch(&self, name: &Str, group: &Group, fields: &Fields, tick: Time) -> Batch {
         let tags = group.tags();
         let row = |time| BatchPoint { fields: fields.clone(), tags: tags.clone(), time };
         let points = self.row_times(tick).map(row).collect();
         self.batch(Series { name: name.clone(), tags: tags.clone(), points }, tick)
     }
 
-    /// Returns `None` unless the statement is zero for a range without points, and has no `fill`.
-    pub(super) fn totals(&self) -> Option<Totals> {
-        self.select.totals.filter(|_| self.fill.is_empty())
+    /// The result of a group without points. It has no rows if later nodes compute the totals.
+    pub(super) fn zeros(&self, name: &Str, group: &Group, zeros: &Fields, tick: Time) -> Batch {
+        if self.select.totals.is_some() {
+            return self.constant_batch(name, group, zeros, tick);
+        }
+        let tags = group.tags().clone();
+        self.batch(Series { name: name.clone(), tags, points: Vec::new() }, tick)
+    }
+
+    /// The functions that are zero for a range without points: those of the statement, or else the
+    /// `later` nodes. Returns `None` if there are none, and with a `fill` or a subquery.
+    pub(super) fn totals(&self, later: impl Iterator<Item = &'static str>) -> Option<Totals> {
+        let totals = self.select.totals.or_else(|| later.filter_map(Totals::of_function).max());
+        totals.filter(|_| self.fill.is_empty() && !self.select.has_subquery)
+    }
+
+    /// The earliest time that a batch of the query at `tick` can have.
+    pub(super) fn earliest_time(&self, tick: Time) -> Time {
+        let first_row = self.interval.and_then(|_| self.row_times(tick).next());
+        first_row.unwrap_or(self.range(tick).1)
     }
 
     /// A query for the last points of each series, whatever the statement's own condition is.

@@ -112,3 +112,10 @@ fn a_ratio_of_windows_fires_and_recovers_when_its_errors_stop() {
     let result = play_with(&ordered_settings(), &join, alert, &[&requests, &errors, &late]);
     assert_eq!(result, (vec![(Critical, 218), (Ok, 338)], 1));
 }
+
+#[test]
+fn an_alert_keeps_its_default_id_when_the_first_input_is_filled() {
+    let alert = r#"|alert().crit(lambda: "x.v" > "y.v")"#;
+    let writes = [(1, "x,h=a v=9", 0), (1, "y,h=a v=1", 0), (11, "y,h=a v=1", 10)];
+    assert_eq!(play(POINTS, alert, &[&writes]), [(Critical, 1), (Ok, 41)]);
+}

@@ -1,4 +1,4 @@
-//! The results of a query for a range in which a host has stopped reporting.
+//! The results of a query for a range in which a log is silent, or a host has stopped reporting.
 
 use alert::Level::{self, Critical, Ok};
 use model::Duration;
@@ -64,7 +64,7 @@ fn only_a_change_of_level_costs_a_query_and_it_is_not_delayed() {
 
 #[test]
 fn the_result_counts_if_the_last_points_cannot_be_read() {
-    let site = Site { refuses_last_points: true, ..start("1m", HIGH, &ordered_settings()) };
+    let site = Site { refused: Some("SELECT *"), ..start("1m", HIGH, &ordered_settings()) };
     let site = site.play(&host(930, &[(0, 99)], 1), false);
     assert_eq!(site.sent, [(Critical, 90), (Ok, 990)]);
     assert_eq!(questions(&site), 1);
@@ -82,4 +82,98 @@ fn without_lateness_each_result_counts() {
 fn a_host_whose_points_always_miss_the_end_of_the_range_still_recovers() {
     let site = start("5m", HIGH, &ordered_settings()).play(&host(1_800, &[(0, 10)], 100), true);
     assert_eq!(levels(&site), [Critical, Ok]);
+}
+
+fn start_raw(nodes: &str, settings: &Settings) -> Site {
+    let script = format!(
+        "var result = batch|query('SELECT n FROM d.r.m WHERE v > 5')
+         .period(1m).every(1m).align().groupBy('host'){nodes}
+         result|httpPost('x/o')
+         result{HIGH}.stateChangesOnly().topic('t')"
+    );
+    Site::start(&script, settings)
+}
+
+#[test]
+fn a_count_or_sum_of_raw_points_gets_a_zero_that_is_not_written() {
+    let errors = [2, 3, 20, 24, 51].map(|time| point(time, time + 1, 9));
+    for (nodes, expected) in [
+        ("|count('n').as('n')", vec![(Critical, 90), (Ok, 150)]),
+        ("|sum('n').as('n')", vec![(Critical, 90), (Ok, 150)]),
+        (r#"|where(lambda: "n" > 0)|count('n').as('n')"#, vec![(Critical, 90), (Ok, 150)]),
+        ("|mean('n').as('n')", vec![(Critical, 90)]),
+    ] {
+        let site = start_raw(nodes, &ordered_settings()).play(&errors, true);
+        assert_eq!(site.sent, expected, "{nodes}");
+        assert_eq!(questions(&site), expected.len() - 1, "{nodes}");
+        assert_eq!(site.bench.posts.len(), 1, "{nodes}");
+
+        let original = Settings { lateness: Duration(0), ..ordered_settings() };
+        assert_eq!(start_raw(nodes, &original).play(&errors, false).sent, [(Critical, 60)]);
+    }
+}
+
+#[test]
+fn a_count_of_raw_points_does_not_recover_when_its_host_is_switched_off() {
+    let site = start_raw("|count('n').as('n')", &ordered_settings());
+    assert_eq!(levels(&site.play(&host(930, &[(0, 99)], 1), true)), [Critical]);
+}
+
+/// A ratio of errors to requests. `nodes` follow each query, and `options` that of the requests.
+fn start_ratio(options: &str, nodes: &str, settings: &Settings) -> Site {
+    let query = |source| {
+        format!(
+            "batch|query('SELECT count(v) AS n FROM d.r.{source}')
+             .period(1m).every(1m).align().groupBy('host')"
+        )
+    };
+    let script = format!(
+        r#"{}{nodes}|join({}{options}{nodes}).as('e', 'r').fill(0.0)
+           |alert().crit(lambda: "e.n" > 0.1 * "r.n").stateChangesOnly().topic('t')"#,
+        query("m WHERE v > 5"),
+        query("all"),
+    );
+    Site::start(&script, settings)
+}
+
+/// Requests until `end`, which fail from the third minute on, until `errors_end`.
+fn requests(errors_end: i64, end: i64) -> Vec<Sample> {
+    let value = |time| if (120..errors_end).contains(&time) { 9 } else { 1 };
+    (0..end).step_by(10).map(|time| point(time, time + 1, value(time))).collect()
+}
+
+#[test]
+fn an_outer_join_fills_once_all_of_its_queries_are_answered() {
+    for (options, nodes) in [
+        ("", ""),
+        ("", "|sum('n').as('n')"),
+        // This query runs half a minute before the other one.
+        (".offset(1m)|shift(1m)", "|last('n').as('n')"),
+    ] {
+        let play = |samples: &[Sample], settings: &Settings| {
+            start_ratio(options, nodes, settings).play(samples, options.is_empty())
+        };
+        let site = play(&requests(180, 900), &ordered_settings());
+        assert_eq!(site.sent, [(Critical, 210), (Ok, 270)], "{options}{nodes}");
+
+        // After regular results, the other input first has to go on.
+        let site = play(&requests(420, 900), &ordered_settings());
+        assert!(matches!(site.sent[..], [(Critical, 210), (Ok, 540..=570)]), "{:?}", site.sent);
+
+        let original = Settings { lateness: Duration(0), ..ordered_settings() };
+        assert_eq!(levels(&play(&requests(180, 900), &original)), [Critical], "{options}{nodes}");
+    }
+}
+
+#[test]
+fn an_outer_join_fills_neither_the_last_range_of_a_host_nor_a_query_that_fails() {
+    let site = start_ratio("", "", &ordered_settings());
+    assert_eq!(levels(&site.play(&requests(420, 440), true)), [Critical]);
+
+    let samples = requests(180, 900);
+    let (before, after) = samples.split_at(23);
+    let mut site = start_ratio("", "", &ordered_settings());
+    before.chunks(1).for_each(|write| site.write(write));
+    let site = Site { refused: Some("v > 5"), ..site };
+    assert_eq!(levels(&site.play(after, false)), [Critical]);
 }
