@@ -52,6 +52,11 @@ pub(super) const CONCLUSIVE_STEPS: u8 = 8;
 /// A few shorter steps than this, in nanoseconds, are a burst of events, however even they are.
 const MIN_INTERVAL: f32 = 0.9e9;
 
+/// Steps that are shorter than this, in nanoseconds, may be those of a retry loop until they add up
+/// to [`MIN_DURATION`].
+const RETRY_INTERVAL: f32 = 4.5e9;
+const MIN_DURATION: f32 = 30e9;
+
 /// A sampled series is *overdue* once it has missed this many reports.
 pub(crate) const MISSED_REPORTS: i64 = 3;
 
@@ -229,6 +234,13 @@ impl Cadence {
 
     pub(super) fn is_burst(&self) -> bool {
         self.step > 0.0 && self.step < MIN_INTERVAL && self.comparisons < u8::MAX
+    }
+
+    /// True for a few quick steps, which say little even if they're regular.
+    pub(super) fn is_brief(&self) -> bool {
+        self.step < RETRY_INTERVAL
+            && self.step * f32::from(self.comparisons) < MIN_DURATION
+            && self.comparisons < u8::MAX
     }
 
     /// True if a few more points can't change whether the series is sampled.

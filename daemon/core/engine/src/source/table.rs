@@ -6,7 +6,7 @@
 //! The series of a group may take turns, like those of a check with its result in a tag. So a group
 //! with several series is also described as a whole.
 
-use model::{Duration, Group, Point, Str, Time};
+use model::{Duration, Fields, Group, Point, Str, Time, Value};
 use rustc_hash::FxHashMap;
 
 use super::cadence::CONCLUSIVE_STEPS;
@@ -48,6 +48,8 @@ pub(crate) struct Reports {
     pub(crate) reported: Time,
     /// True if one of its groups has another series.
     pub(crate) has_siblings: bool,
+    /// True if its first points were [lines of a log](is_text).
+    pub(crate) is_text: bool,
     /// The seconds without points before its origin, and those for which it had reported before
     /// that. Each is [`UNKNOWN`] if it began before the first point.
     pub(crate) absence: u32,
@@ -58,7 +60,7 @@ pub(crate) struct Reports {
 
 codec!(
     #[versioned]
-    Reports { source, previous, reported, has_siblings, absence, presence; ..Self::new(Time(0), Time(0)) }
+    Reports { source, previous, reported, has_siblings, absence, presence, is_text; ..Self::new(Time(0), Time(0)) }
 );
 
 impl Reports {
@@ -68,6 +70,7 @@ impl Reports {
             previous: time,
             reported: time,
             has_siblings: false,
+            is_text: false,
             absence: UNKNOWN,
             presence: UNKNOWN,
             whole: None,
@@ -129,6 +132,12 @@ impl Reports {
         let newest = self.source.newest();
         newest <= time || (self.previous <= time && until <= newest)
     }
+}
+
+/// True for a line of a log, however regular its times are. Collectors of metrics send numbers.
+fn is_text(fields: &Fields) -> bool {
+    matches!(fields.get("message"), Some(Value::Str(_)))
+        || fields.iter().all(|(_, value)| matches!(value, Value::Str(_) | Value::Nil))
 }
 
 /// What is known about a series and its group.
@@ -221,7 +230,7 @@ impl Sources {
             return;
         }
         let series = SeriesKey::from_point(point);
-        let (has_groups, whole) = self.add(series, &point.name, point.time, now);
+        let (has_groups, whole) = self.add(series, &point.name, &point.fields, point.time, now);
         if let Some(whole) = whole.and_then(|key| self.known.series.get_mut(&key)) {
             whole.add(point.time, now, self.lateness);
         } else if has_groups {
@@ -230,8 +239,14 @@ impl Sources {
     }
 
     /// Records a point that was read from InfluxDB.
-    pub(crate) fn note_stored(&mut self, series: SeriesKey, name: &Str, time: Time) {
-        self.add(series, name, time, time);
+    pub(crate) fn note_stored(
+        &mut self,
+        series: SeriesKey,
+        name: &Str,
+        fields: &Fields,
+        time: Time,
+    ) {
+        self.add(series, name, fields, time, time);
     }
 
     /// Returns true if the series is new or has siblings, and [`Reports::whole`].
@@ -241,15 +256,18 @@ impl Sources {
         &mut self,
         series: SeriesKey,
         name: &Str,
+        fields: &Fields,
         time: Time,
         now: Time,
     ) -> (bool, Option<SeriesKey>) {
         let Some(source) = self.known.series.get_mut(&series) else {
-            return (self.add_series(series, time, now), None);
+            return (self.add_series(series, fields, time, now), None);
         };
         let is_newest = source.add(time, now, self.lateness);
         let Reports { previous, has_siblings, whole, .. } = *source;
         if is_newest && source.cadence().comparisons < CONCLUSIVE_STEPS {
+            // The first line of a point that is sent in parts may have only its texts.
+            source.is_text &= is_text(fields);
             self.add_early_step(name, time.since(previous));
         }
         (has_siblings, whole)
@@ -284,7 +302,7 @@ impl Sources {
 
     /// Returns false if there is no room.
     #[cold]
-    fn add_series(&mut self, series: SeriesKey, time: Time, now: Time) -> bool {
+    fn add_series(&mut self, series: SeriesKey, fields: &Fields, time: Time, now: Time) -> bool {
         // Each series that finds no room brings the next sweep closer.
         let KnownSources { series: all, kept, .. } = &mut self.known;
         if all.len() >= self.max_series {
@@ -295,7 +313,8 @@ impl Sources {
         }
         let has_room = self.known.series.len() < self.max_series;
         if has_room {
-            self.known.series.insert(series, Reports::new(time, now));
+            let reports = Reports { is_text: is_text(fields), ..Reports::new(time, now) };
+            self.known.series.insert(series, reports);
         }
         has_room
     }
@@ -333,10 +352,13 @@ impl Sources {
         let key =
             own.has_siblings.then(|| SeriesKey::from_bits(Group::hash_of(Some(name), values)));
         let whole = key.and_then(|key| self.known.series.get(&key)).unwrap_or(own);
+        let is_proven = |cadence: &Cadence| cadence.is_sampled() && !cadence.is_brief();
         let is_young = own.cadence().comparisons < FEW_STEPS && !own.cadence().is_burst();
-        let is_sampled = own.cadence().is_sampled()
-            || whole.cadence().is_sampled()
-            || (is_young && self.known.measurements.get(name).is_some_and(Cadence::is_sampled));
+        let is_sampled = !own.is_text
+            && (is_proven(own.cadence())
+                || is_proven(whole.cadence())
+                || ((is_young || own.cadence().is_sampled())
+                    && self.known.measurements.get(name).is_some_and(is_proven)));
         Some(Description { own, whole, is_sampled })
     }
 

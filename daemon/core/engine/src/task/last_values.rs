@@ -41,7 +41,7 @@ impl Task {
         let mut newest = FxHashMap::default();
         for point in points {
             let series = SeriesKey::from_point(point);
-            sources.note_stored(series, &point.name, point.time);
+            sources.note_stored(series, &point.name, &point.fields, point.time);
             newest.insert(series, point.time);
         }
         let is_possible = |point: &&Arc<Point>| {

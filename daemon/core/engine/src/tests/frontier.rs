@@ -16,7 +16,7 @@ use model::{BatchPoint, Duration, Tags, Time, Value};
 use tick::TaskType;
 
 use self::reference::{Change, RULES, Rule};
-use self::sources::{Sample, Source};
+use self::sources::{ERROR, Sample, Source};
 use super::{Bench, ordered_settings, plan_of};
 use crate::{Answer, ClockStep, Hold, Outage, Series, Settings, SnapshotOrigin};
 
@@ -124,7 +124,10 @@ impl Site {
             let tags = [("host", host), ("result", result)].into_iter();
             let tags = tags.filter(|(_, value)| !value.is_empty());
             let tags: Tags = tags.map(|(key, value)| (key.into(), value.into())).collect();
-            let fields = || [("n".into(), Value::Float(found.len() as f64))].into_iter().collect();
+            let count = ("n".into(), Value::Float(found.len() as f64));
+            let message =
+                (result == ERROR).then(|| ("message".into(), Value::Str("failed".into())));
+            let fields = || message.iter().chain([&count]).cloned().collect();
             let row =
                 |time: &Time| BatchPoint { fields: fields(), tags: tags.clone(), time: *time };
             let points = if is_count {

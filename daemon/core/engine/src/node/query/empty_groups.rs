@@ -333,10 +333,10 @@ fn describe(all: &[Series], (start, end): (Time, Time)) -> Vec<LastReport<'_>> {
     let mut sources = Sources::for_stored_points();
     let keys = || (1..).map(SeriesKey::from_bits).zip(all);
     for (key, series) in keys() {
-        let mut times: Vec<_> = series.points.iter().map(|point| point.time).collect();
-        times.sort_unstable();
-        for time in times {
-            sources.note_stored(key, &series.name, time);
+        let mut points: Vec<_> = series.points.iter().collect();
+        points.sort_by_key(|point| point.time);
+        for point in points {
+            sources.note_stored(key, &series.name, &point.fields, point.time);
         }
     }
     let ungrouped = Group::none();

@@ -31,6 +31,7 @@ pub(super) fn read_reports(from: &mut Decoder<'_>) -> Decoded<Reports> {
         previous: from.read()?,
         reported: from.read()?,
         has_siblings: from.read()?,
+        is_text: false,
         absence: 0,
         presence: 0,
         whole: None,

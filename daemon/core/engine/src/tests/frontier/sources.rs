@@ -2,11 +2,13 @@
 
 use super::at;
 
+pub(super) const ERROR: &str = "error";
+
 #[derive(Clone, Copy)]
 pub(super) struct Sample {
     /// Only host `a` is judged.
     pub(super) host: &'static str,
-    /// A second tag, unless it is empty.
+    /// A second tag, unless it is empty. An [`ERROR`] also has a field with a message.
     pub(super) result: &'static str,
     pub(super) time: i64,
     pub(super) arrival: i64,
@@ -20,8 +22,9 @@ impl Sample {
 
     pub(super) fn line(&self) -> String {
         let Self { host, result, value, .. } = self;
+        let message = if *result == ERROR { r#",message="failed""# } else { "" };
         let result = if result.is_empty() { String::new() } else { format!(",result={result}") };
-        format!("m,host={host}{result} v={value} {}", at(self.time).0)
+        format!("m,host={host}{result} v={value}{message} {}", at(self.time).0)
     }
 }
 
@@ -154,6 +157,24 @@ fn repeating() -> Vec<Source> {
     ]
 }
 
+/// Logs whose lines come at even intervals, or nearly so.
+fn retry_loops() -> Vec<Source> {
+    let errors = |name, times: Vec<i64>| {
+        source(name, Silence::NoEvents, times.into_iter().map(|time| (time, 9)))
+    };
+    let mut slow = errors("a slow retry loop that logs a message", (0..300).step_by(10).collect());
+    slow.samples.iter_mut().for_each(|sample| sample.result = ERROR);
+    vec![
+        errors("a short retry loop", (20..26).collect()),
+        errors("errors that are almost even by chance", vec![31, 33, 34, 36, 38, 41]),
+        errors(
+            "errors that end in a retry loop",
+            vec![20, 27, 31, 52, 90, 100, 102, 104, 106, 108],
+        ),
+        slow,
+    ]
+}
+
 pub(super) fn all() -> Vec<Source> {
     use Silence::{NoChange, NoEvents, Unknown};
     let host = |name, end, bad| source(name, Unknown, samples(end, bad));
@@ -202,5 +223,6 @@ pub(super) fn all() -> Vec<Source> {
         },
     ];
     all.extend(repeating());
+    all.extend(retry_loops());
     all
 }
