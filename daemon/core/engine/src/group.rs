@@ -257,7 +257,13 @@ impl<S: Clone> Groups<S> {
 
     #[inline]
     fn slot_mut(&mut self, at: usize) -> &mut Slot<S> {
-        &mut Arc::make_mut(&mut self.pieces[at / PIECE])[at % PIECE]
+        // Unlike `make_mut`, `get_mut` is small enough to be inlined.
+        let piece = &mut self.pieces[at / PIECE];
+        if Arc::strong_count(piece) > 1 {
+            std::hint::cold_path();
+            Arc::make_mut(piece);
+        }
+        &mut Arc::get_mut(piece).expect("only the owner shares a piece")[at % PIECE]
     }
 
     /// Appends a new group and returns its position.

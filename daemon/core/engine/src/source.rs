@@ -58,7 +58,7 @@ impl Source {
 
         if time > self.newest() {
             self.cadence.advance(time);
-            self.offset = Duration(age.0.saturating_neg());
+            self.offset = time.since(now);
         } else if time == self.newest() {
             self.cadence.note_tie();
         }

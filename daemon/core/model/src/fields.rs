@@ -54,6 +54,11 @@ impl<V: Clone> SortedMap<V> {
         if self.0.len() <= 16 {
             return self.0.iter().find(|(n, _)| same_text(n, name)).map(|(_, v)| v);
         }
+        self.search(name)
+    }
+
+    #[inline(never)]
+    fn search(&self, name: &str) -> Option<&V> {
         self.0.binary_search_by(|(n, _)| (**n).cmp(name)).ok().map(|i| &self.0[i].1)
     }
 

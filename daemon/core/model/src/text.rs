@@ -5,7 +5,7 @@ use std::cmp::Ordering;
 /// Like `==`, but faster for short strings, and for those that the parser has shared.
 #[inline]
 pub fn same_text(a: &str, b: &str) -> bool {
-    std::ptr::eq(a, b) || same(a.as_bytes(), b.as_bytes())
+    a.len() == b.len() && (a.as_ptr() == b.as_ptr() || same(a.as_bytes(), b.as_bytes()))
 }
 
 /// Like `cmp`, but faster for strings with a long common start, such as the IDs of similar alerts.

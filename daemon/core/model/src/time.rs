@@ -17,6 +17,14 @@ pub struct Time(pub i64);
 /// former, as Go's `time` package does, so weeks start on Monday.
 const ZERO_TO_EPOCH: i128 = 62_135_596_800 * 1_000_000_000;
 
+/// The result of a sum or difference that overflows. A branch for that is faster than the saturating
+/// operations, which compute it every time.
+#[inline]
+fn limit_beside(first_operand: i64) -> i64 {
+    std::hint::cold_path();
+    if first_operand < 0 { i64::MIN } else { i64::MAX }
+}
+
 impl Time {
     /// Rounds down to a multiple of `unit` counted from year 1; a zero or negative unit has no
     /// effect.
@@ -43,18 +51,21 @@ impl Time {
     }
 
     /// Saturating addition.
+    #[inline]
     pub fn plus(self, d: Duration) -> Self {
-        Self(self.0.saturating_add(d.0))
+        Self(self.0.checked_add(d.0).unwrap_or_else(|| limit_beside(self.0)))
     }
 
     /// Saturating subtraction.
+    #[inline]
     pub fn minus(self, d: Duration) -> Self {
-        Self(self.0.saturating_sub(d.0))
+        Self(self.0.checked_sub(d.0).unwrap_or_else(|| limit_beside(self.0)))
     }
 
     /// The time elapsed since `earlier`; negative if `earlier` is later.
+    #[inline]
     pub fn since(self, earlier: Self) -> Duration {
-        Duration(self.0.saturating_sub(earlier.0))
+        Duration(self.minus(Duration(earlier.0)).0)
     }
 
     pub fn to_timestamp(self) -> jiff::Timestamp {
@@ -92,6 +103,15 @@ impl FromStr for Time {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn sums_and_differences_saturate() {
+        let edges = [i64::MIN, i64::MIN + 1, -2, -1, 0, 1, 2, i64::MAX - 1, i64::MAX];
+        for (a, b) in edges.into_iter().flat_map(|a| edges.map(|b| (a, b))) {
+            assert_eq!(Time(a).plus(Duration(b)).0, a.saturating_add(b), "{a} + {b}");
+            assert_eq!(Time(a).since(Time(b)).0, a.saturating_sub(b), "{a} - {b}");
+        }
+    }
 
     #[test]
     fn times_print_and_parse_as_rfc3339() {

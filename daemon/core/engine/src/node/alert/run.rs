@@ -141,6 +141,9 @@ impl AlertNode {
     /// the timer of `.expire()`.
     pub(in crate::node) fn evaluate(&mut self, grouped: &GroupedPoint, out: &mut Out<'_>) {
         self.evaluator.overrides.iter_mut().for_each(|all| all.note_group(&grouped.group));
+        if !self.evaluator.may_share_ids() {
+            return self.judge_point(grouped, out);
+        }
         self.restore_owner(grouped.view(), out);
         self.drop_overdue_groups(&grouped.group, grouped.point.time, out);
         self.among_groups(&grouped.group, |node| node.judge_point(grouped, out));

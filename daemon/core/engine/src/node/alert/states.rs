@@ -333,14 +333,29 @@ impl States {
 }
 
 /// [`States::entry`], for a caller that borrows the other fields, too.
-#[inline]
+#[inline(always)]
+#[expect(
+    clippy::inline_always,
+    reason = "every point passes it twice, nearly always without an id"
+)]
 fn entry<'a>(
     groups: &'a mut Groups<Tracked>,
     ids: &'a mut Option<Box<Groups<StatesById>>>,
     group: &Group,
     id: Option<Str>,
 ) -> &'a mut Tracked {
-    let Some(id) = id else { return groups.entry(group, Tracked::default) };
+    match id {
+        None => groups.entry(group, Tracked::default),
+        Some(id) => entry_with_id(ids, group, id),
+    }
+}
+
+#[inline(never)]
+fn entry_with_id<'a>(
+    ids: &'a mut Option<Box<Groups<StatesById>>>,
+    group: &Group,
+    id: Str,
+) -> &'a mut Tracked {
     let ids = ids.get_or_insert_default().entry(group, FxHashMap::default);
     if ids.len() >= MAX_IDS && !ids.contains_key(&id) {
         ids.clear();

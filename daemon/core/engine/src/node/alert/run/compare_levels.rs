@@ -117,11 +117,15 @@ impl AlertNode {
     }
 
     /// Corrects a lasting difference with the data that the node has just evaluated.
+    #[inline]
     pub(super) fn correct_with(&mut self, subject: Subject<'_>, out: &mut Out<'_>) {
-        let is_current = !subject.is_late && out.sending() == Sending::All;
-        if !is_current {
-            return;
+        if self.differences.is_some() && !subject.is_late && out.sending() == Sending::All {
+            self.correct_differences(subject, out);
         }
+    }
+
+    #[cold]
+    fn correct_differences(&mut self, subject: Subject<'_>, out: &mut Out<'_>) {
         let Some(mut differences) = self.differences.take() else { return };
         let is_fed_locally = differences.agreement == Agreement::FedLocally;
         let id = self.evaluator.id(subject.point);

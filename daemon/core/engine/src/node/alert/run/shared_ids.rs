@@ -91,7 +91,7 @@ impl Firing {
 }
 
 impl Evaluator {
-    fn may_share_ids(&self) -> bool {
+    pub(super) fn may_share_ids(&self) -> bool {
         self.rules.state_changes_only && !self.templates.id_has_group
     }
 
