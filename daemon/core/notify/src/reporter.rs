@@ -240,6 +240,7 @@ impl Reporter {
         let Some(group) = self.groups.get_mut(&key) else { return false };
         let name = group.handler.clone();
         let mut missed = Vec::new();
+        #[expect(clippy::iter_over_hash_type, reason = "each alert changes by itself")]
         for (id, candidate) in &mut group.candidates {
             let is_overdue = candidate.due.is_some_and(|at| due.contains(&at));
             if is_overdue && (candidate.peak.take().is_some() || candidate.has_ended) {

@@ -118,6 +118,7 @@ impl Group {
         situation: &Situation<'_>,
         outputs: &mut VecDeque<ReporterOutput>,
     ) {
+        #[expect(clippy::iter_over_hash_type, reason = "each alert changes by itself")]
         for (id, candidate) in &mut self.candidates {
             let reported = self.report.as_ref().and_then(|report| report.alert(id));
             let level = reported.map_or(Level::Ok, |alert| alert.level);
