@@ -106,7 +106,7 @@ enum Limited {
     /// The copy of a point that the task has had: see [`Graph::copy`].
     Copy,
     /// A result for a time without points: see [`Out::silence`].
-    Silence,
+    Silence { has_others: bool },
 }
 
 /// State that all nodes of a task share.
@@ -223,7 +223,7 @@ impl NodeInfo {
     fn gets(&self, limited: Option<Limited>) -> bool {
         limited.is_none_or(|limited| match limited {
             Limited::Copy => self.is_filter,
-            Limited::Silence => self.gets_silence,
+            Limited::Silence { .. } => self.gets_silence,
         })
     }
 

@@ -374,6 +374,11 @@ pub(crate) trait RunningNode: Send {
         false
     }
 
+    /// The event time up to which data concerns the timer of a group. `None` if all data does.
+    fn awaited_time(&self, _group: &Group) -> Option<Time> {
+        None
+    }
+
     /// The frontier has reached the timer that was [set](Out::set_timer) for a group. `due` is that
     /// of the timer.
     fn pass_silence(&mut self, _group: &Group, _due: Time, _out: &mut Out<'_>) {}

@@ -295,9 +295,11 @@ impl Stage {
         }
     }
 
-    /// When the last held message of a group is due, if there is one.
-    pub(crate) fn last_release(&self, group: &Group) -> Option<Time> {
-        self.state.holding.last(group).map(|last| last.due)
+    /// When the last held message of a group is due, unless all of them are later than `until`.
+    pub(crate) fn last_release(&self, group: &Group, until: Option<Time>) -> Option<Time> {
+        let holding = &self.state.holding;
+        let last = holding.last(group)?;
+        until.is_none_or(|until| holding.has_until(group, until)).then_some(last.due)
     }
 
     pub(crate) fn has_output(&self) -> bool {

@@ -38,9 +38,7 @@ impl Graph {
             && let Some(Timer { due, .. }) = self.context.timers.first()
             && let Some((id, group)) = self.context.timers.pop()
         {
-            // The group isn't silent if some of its points are still on their way to the node.
-            let stages = self.slots[..=id].iter().flat_map(Slot::stages);
-            if let Some(release) = stages.filter_map(|stage| stage.last_release(&group)).max() {
+            if let Some(release) = self.last_release_before(id, &group) {
                 let due = release.max(until.plus(Duration(1)));
                 self.context.timers.set(id, &group, Some(Timer { due, basis: Basis::OtherPoints }));
             } else {
@@ -51,6 +49,31 @@ impl Graph {
                 return;
             }
         }
+    }
+
+    /// When the last data is due that is still on its way to a node, and concerns the group's timer
+    /// there. The group isn't silent until then.
+    fn last_release_before(&self, id: usize, group: &Group) -> Option<Time> {
+        let until = self.slots[id].node.awaited_time(group);
+        let slots = self.slots[..=id].iter();
+        let releases = slots.filter_map(|slot| {
+            let release =
+                slot.stages().filter_map(|stage| stage.last_release(group, until)).max()?;
+            self.leads_to(slot.info.id, id).then_some(release)
+        });
+        releases.max()
+    }
+
+    /// True if the data of one node can reach another.
+    fn leads_to(&self, from: usize, to: usize) -> bool {
+        let mut is_reached = vec![false; self.slots.len()];
+        is_reached[from] = true;
+        for slot in &self.slots[from..to] {
+            if is_reached[slot.info.id] {
+                slot.info.children.iter().for_each(|link| is_reached[link.node] = true);
+            }
+        }
+        is_reached[to]
     }
 
     /// Sets all timers anew, after the nodes or the sources have got another state.
@@ -92,7 +115,12 @@ impl Out<'_> {
     /// Emits results for a time in which a group has had no points. They reach only alerts, and are
     /// neither written nor counted.
     pub(crate) fn silence(&mut self, emit: impl FnOnce(&mut Self)) {
-        let limited = self.context.limited.replace(Limited::Silence);
+        self.silence_with(false, emit);
+    }
+
+    /// Like [`Out::silence`]. The group `has_others` if it had points that a filter has rejected.
+    pub(crate) fn silence_with(&mut self, has_others: bool, emit: impl FnOnce(&mut Self)) {
+        let limited = self.context.limited.replace(Limited::Silence { has_others });
         let filled = std::mem::replace(&mut self.context.filled, true);
         emit(self);
         self.context.filled = filled;
@@ -101,7 +129,12 @@ impl Out<'_> {
 
     /// True if the current message comes from [`Out::silence`].
     pub(crate) fn is_silence(&self) -> bool {
-        self.context.limited == Some(Limited::Silence)
+        matches!(self.context.limited, Some(Limited::Silence { .. }))
+    }
+
+    /// True for such a message if the group's host may be gone.
+    pub(crate) fn may_be_gone(&self) -> bool {
+        self.context.limited == Some(Limited::Silence { has_others: false })
     }
 
     /// Emits a result to all nodes. If it `may_be_low` because its host has stopped reporting, an

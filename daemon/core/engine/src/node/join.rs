@@ -457,6 +457,10 @@ impl RunningNode for JoinNode {
         out.barrier(group, time);
     }
 
+    fn awaited_time(&self, group: &Group) -> Option<Time> {
+        Some(self.oldest(group)?.plus(self.join.tolerance))
+    }
+
     fn pass_silence(&mut self, group: &Group, due: Time, out: &mut Out<'_>) {
         let doubt = self.doubts.iter().copied().max().unwrap_or_default();
         while let Some((time, timer)) = self.next_fill(group, out)

@@ -134,8 +134,11 @@ impl Window {
         let has_run = start.settings.has_run;
         let readings = start.readings.to_vec();
         if self.period.0 != 0 {
-            let window = Self { align: self.align || start.settings.align_windows, ..*self };
             let has_lateness = start.lateness().0 > 0;
+            // The windows of a join's inputs would otherwise end at different times, and never match.
+            let is_joined = has_lateness && start.plan.is_joined(start.name);
+            let align = self.align || start.settings.align_windows || is_joined;
+            let window = Self { align, ..*self };
             return Ok(Box::new(TimeWindow::<H> {
                 window,
                 readings,

@@ -147,6 +147,12 @@ impl Holding {
         Some(queue.others.keys().next().map_or(in_order, |other| in_order.min(*other)))
     }
 
+    /// True if a group has a message with this time or an earlier one.
+    pub(super) fn has_until(&self, group: &Group, time: Time) -> bool {
+        let mut lanes = self.queues.get(group).into_iter().flat_map(|queues| queues.keys());
+        lanes.any(|lane| self.oldest(group, *lane).is_some_and(|oldest| oldest <= time))
+    }
+
     pub(super) fn last_in_lane(&self, group: &Group, lane: Lane) -> Option<Last> {
         let queue = self.queues.get(group)?.get(&lane)?;
         let time = queue.in_order.back()?.stamp.time;

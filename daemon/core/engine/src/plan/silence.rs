@@ -168,6 +168,18 @@ impl Plan {
         self.passes_silence(node) || OUTPUTS.contains(&node.kind.label)
     }
 
+    /// True if a join combines the results of the node with this name with data from elsewhere.
+    pub(crate) fn is_joined(&self, name: &str) -> bool {
+        let passes_node = |id: &usize| {
+            let input = &self.nodes[*id];
+            std::iter::once(input).chain(self.chain_before(input)).any(|node| *node.name == *name)
+        };
+        let mut joins = self.nodes.iter().filter(|node| node.get::<Join>().is_some());
+        joins.any(|join| {
+            join.parents().iter().any(passes_node) && !join.parents().iter().all(passes_node)
+        })
+    }
+
     pub(crate) fn join_inputs(&self, name: &str) -> Box<[JoinInput]> {
         let describe = |id: &usize| {
             let last = &self.nodes[*id];

@@ -215,6 +215,16 @@ fn a_pending_sensor_is_listed_with_the_time_at_which_it_fires() {
 }
 
 #[test]
+fn a_sensor_with_states_may_have_an_uneven_heartbeat() {
+    let script =
+        r#"stream|from().groupBy('host')|alert().crit(lambda: "v" == 9).for(5m).topic('t')"#;
+    let samples = [(0, 1), (55, 1), (107, 1), (166, 1), (180, 9)]
+        .map(|(minute, state)| point(60 * minute, 60 * minute + 1, state));
+    let Site { sent, .. } = Site::start(script, &ordered_settings()).play(&samples, true);
+    assert_eq!(sent, [(Level::Critical, 185 * 60 + 31)]);
+}
+
+#[test]
 fn an_outage_is_not_taken_for_silence() {
     for barrier in ["", "|barrier().idle(10s)"] {
         let script = format!("stream|from().groupBy('host'){barrier}{DOOR}");

@@ -17,6 +17,9 @@ const MIN_HEARTBEAT: u32 = 300;
 /// A heartbeat may be off by its interval divided by this.
 const JITTER_DIVISOR: u32 = 50;
 
+/// The same for a sensor with states, which a log hardly resembles. Battery devices are that uneven.
+const STATE_JITTER_DIVISOR: u32 = 5;
+
 /// What a point adds to the [doubt](Repeats::doubt). The first repeat after a change adds nothing.
 const HEALTHY_REPEAT: i8 = 2;
 const OTHER_REPEAT: i8 = 1;
@@ -145,8 +148,8 @@ impl Repeats {
     /// Returns what the repeat adds to the doubt.
     fn add_repeat(&mut self, level: Level, time: u32) -> i8 {
         let gap = time.saturating_sub(self.last);
-        if self.interval >= MIN_HEARTBEAT
-            && gap.abs_diff(self.interval) <= self.interval / JITTER_DIVISOR
+        let divisor = if self.state == 0 { JITTER_DIVISOR } else { STATE_JITTER_DIVISOR };
+        if self.interval >= MIN_HEARTBEAT && gap.abs_diff(self.interval) <= self.interval / divisor
         {
             if !self.has_heartbeat {
                 // The repeats so far were heartbeats, too.

@@ -206,7 +206,14 @@ impl<H: Held> TimeWindow<H> {
         if is_open && !is_empty {
             points.emit(emission, readings, out);
         } else {
-            out.silence(|out| points.emit(emission, readings, out));
+            let source =
+                out.sources().and_then(|all| all.describe(watch.series, &buffer.name, group));
+            let has_others = source.is_some_and(|source| {
+                !source.whole.is_silent_between(tmax.minus(window.every), tmax)
+                    && source.whole.cadence().newest >= tmax
+                    && !source.was_down_within(start, tmax)
+            });
+            out.silence_with(has_others, |out| points.emit(emission, readings, out));
         }
     }
 }

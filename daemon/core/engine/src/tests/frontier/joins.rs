@@ -119,3 +119,28 @@ fn an_alert_keeps_its_default_id_when_the_first_input_is_filled() {
     let writes = [(1, "x,h=a v=9", 0), (1, "y,h=a v=1", 0), (11, "y,h=a v=1", 10)];
     assert_eq!(play(POINTS, alert, &[&writes]), [(Critical, 1), (Ok, 41)]);
 }
+
+/// The share of the requests whose status, which is a tag, is 500.
+fn error_ratio(window: &str, is_swapped: bool) -> String {
+    let count =
+        format!("groupBy('h')|window(){window}|count('v')|eval(lambda: float(\"count\")).as('v')");
+    let errors = format!(r#"var x = stream|from('m').where(lambda: "status" == '500').{count}"#);
+    let all = format!("var y = stream|from('m').{count}");
+    let [first, second] = if is_swapped { [all, errors] } else { [errors, all] };
+    format!("{first}\n{second}\nx|join(y)")
+}
+
+#[test]
+fn an_error_ratio_recovers_while_the_other_requests_go_on() {
+    let successes = sampled("m,h=a,status=200 v=1", 3..3_600, 1);
+    let errors = sampled("m,h=a,status=500 v=1", 607..900, 1);
+    let is_high = r#"|alert().crit(lambda: "x.v" > 0.3 * "y.v")"#;
+    for window in [".period(1m).every(1m).align()", ".period(1m).every(1m)"] {
+        for is_swapped in [false, true] {
+            let sent = play(&error_ratio(window, is_swapped), is_high, &[&successes, &errors]);
+            let [(Critical, 660..=720), (Ok, 960..=1_140)] = sent[..] else {
+                panic!("{window}, swapped: {is_swapped}: {sent:?}");
+            };
+        }
+    }
+}

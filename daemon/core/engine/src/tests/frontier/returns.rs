@@ -1,8 +1,8 @@
-//! Counts for a period in which a host has come back.
+//! Counts for a period in which a host has come back, or has sent no matching point.
 
 use alert::Level::{self, Critical, Ok};
 
-use super::sources::samples;
+use super::sources::{Sample, samples};
 use super::{Site, point};
 use crate::tests::ordered_settings;
 
@@ -41,5 +41,24 @@ fn a_host_that_pauses_in_every_period_is_still_judged() {
         let is_off = |time| time > 900 && time % 240 >= 120;
         assert_eq!(levels(count, "> 25", is_off), [Critical, Ok], "{count}");
         assert_eq!(levels(count, "< 25", is_off), [Critical], "{count}");
+    }
+}
+
+#[test]
+fn a_low_count_of_matches_fires_while_its_host_reports_other_points() {
+    for has_tag in [false, true] {
+        let script =
+            format!("{FILTERED}|alert().crit(lambda: \"n\" < 10).stateChangesOnly().topic('t')");
+        let sample = |(time, value)| {
+            let result =
+                ["", "", "timeout", "success"][2 * usize::from(has_tag) + usize::from(value > 5)];
+            Sample { result, ..point(time, time + 1, value) }
+        };
+        let written: Vec<_> =
+            samples(3_000, &[(0, 15), (30, 99)]).into_iter().map(sample).collect();
+        let Site { sent, .. } = Site::start(&script, &ordered_settings()).play(&written, true);
+        let [(Critical, 1_140..=1_210), (Ok, 1_920..=1_960)] = sent[..] else {
+            panic!("with a tag: {has_tag}: {sent:?}");
+        };
     }
 }

@@ -261,13 +261,14 @@ impl Evaluator {
 }
 
 /// True for a result for a time without points, unless it ends something. It can also raise the level
-/// of a rule without groups. With groups, it would page for each one that has gone.
+/// of a rule without groups, or of a group that has other points. Otherwise it would page for each
+/// group that has gone.
 fn ignores_silence(state: &AlertState, judged: Level, point: PointView<'_>, out: &Out<'_>) -> bool {
     out.is_silence()
         && match judged.cmp(&state.tracker.level()) {
             Ordering::Less => false,
             Ordering::Equal => state.pending.is_none() && state.kept.is_none(),
-            Ordering::Greater => !point.group.tags().is_empty(),
+            Ordering::Greater => out.may_be_gone() && !point.group.tags().is_empty(),
         }
 }
 
