@@ -33,7 +33,7 @@ tests:
   - disk,host=a,mode=rw,path=/ used_percent=90.1,free=1i at 2m every 6m for 7d
   - disk,host=a,mode=rw,path=/ used_percent=89.9,free=1i at 10m every 18m for 7d
   alerts:
-  - WARNING disk-full/a:/ at 5m30s
+  - WARNING disk-full/a:/ at 6m
 
 - name: the alert ends when the disk is unmounted
   points:

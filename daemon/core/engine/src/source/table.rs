@@ -6,6 +6,8 @@
 //! The series of a group may take turns, like those of a check with its result in a tag. So a group
 //! with several series is also described as a whole.
 
+use std::ops::Range;
+
 use model::{Duration, Fields, Group, Point, Str, Time, Value};
 use rustc_hash::FxHashMap;
 
@@ -108,6 +110,11 @@ impl Reports {
         self.source.resume(time, now);
     }
 
+    /// From the last point before [`Self::resumed`] until then.
+    pub(crate) fn last_absence(&self) -> Range<Time> {
+        self.resumed().minus(Duration::from_secs(self.absence.into()))..self.resumed()
+    }
+
     /// False if [`Self::resumed`] is the time of its first point.
     pub(crate) fn has_been_absent(&self) -> bool {
         self.absence != UNKNOWN
@@ -158,17 +165,16 @@ impl Description<'_> {
     /// True if a range lacks reports because the group's host was down, and has come back. That
     /// doesn't apply to a host that pauses so often that no such range would ever be whole.
     pub(crate) fn was_down_within(self, start: Time, end: Time) -> bool {
-        let [absence, presence] = [self.whole.absence, self.whole.presence]
-            .map(|seconds| Duration::from_secs(seconds.into()));
-        let resumed = self.whole.resumed();
-        if !self.is_sampled || resumed <= start || presence < end.since(start) {
+        let absence = self.whole.last_absence();
+        let presence = Duration::from_secs(self.whole.presence.into());
+        if !self.is_sampled || absence.end <= start || presence < end.since(start) {
             return false;
         }
         let step = self.own.cadence().usual_step();
         let margin = Duration(step.0 / 2);
         let missing =
-            end.min(resumed.minus(margin)).since(start.max(resumed.minus(absence).plus(margin)));
-        absence.0 >= step.0.saturating_mul(MISSED_REPORTS)
+            end.min(absence.end.minus(margin)).since(start.max(absence.start.plus(margin)));
+        absence.end.since(absence.start).0 >= step.0.saturating_mul(MISSED_REPORTS)
             && missing >= margin.max(Duration(end.since(start).0 / MISSING_DIVISOR))
     }
 }

@@ -14,6 +14,9 @@ use crate::source::{Description, MISSED_REPORTS};
 /// Repeats at a shorter interval than this, in seconds, are samples rather than heartbeats.
 const MIN_HEARTBEAT: u32 = 300;
 
+/// A repeat that comes later than this is no retransmission.
+const MAX_RETRANSMISSION: Duration = Duration::from_secs(4);
+
 /// A heartbeat may be off by its interval divided by this.
 const JITTER_DIVISOR: u32 = 50;
 
@@ -186,6 +189,10 @@ impl Repeats {
         // with too few steps goes by those of the others, and so by their repeats.
         let is_host = if source.own.cadence().is_sampled() || source.whole.cadence().is_sampled() {
             self.last != 0
+        } else if self.last != 0 && !source.own.cadence().has_two_steps() {
+            // Two equal points are the first samples of a host, unless one is a retransmission.
+            let is_slow = source.own.cadence().usual_step() > MAX_RETRANSMISSION;
+            (is_slow || source.is_sampled) && !shared.are_sensors()
         } else {
             source.is_sampled && shared.has_repeats && !shared.are_sensors()
         };

@@ -78,10 +78,11 @@ pub(super) fn was_down(
     let source =
         sources.and_then(|all| all.describe(SeriesKey::from_point(point), &point.name, group));
     source.is_some_and(|source| {
-        // A window from an earlier release is older than the description of its series.
-        let is_older = || points.count_old(|time| time < source.whole.resumed()) > 0;
+        // The points may have been overtaken, or be older than the description of their series.
+        let absence = source.whole.last_absence();
         source.was_down_within(window.start, window.end)
-            && (source.whole.has_been_absent() || !is_older())
+            && points.count_old(|time| time <= absence.start)
+                == points.count_old(|time| time < absence.end)
     })
 }
 

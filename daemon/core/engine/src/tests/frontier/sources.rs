@@ -120,6 +120,7 @@ fn repeating() -> Vec<Source> {
     let pod = source("a pod with a single sample", Unknown, [(600, 9)]);
 
     vec![
+        source("a new host with two samples", Unknown, [(5, 9), (65, 9)]),
         door("a door that retransmits", &[(5, 9), (7, 9)]),
         door("a door that reconnects while it's open", &[(5, 0), (900, 9), (960, 9)]),
         door("a door that reconnects twice", &[(5, 9), (65, 0), (900, 9), (903, 9), (960, 9)]),
