@@ -98,7 +98,7 @@ fn a_pair_pages_once_through_three_members() {
 
     second.kill();
     reported(&members[..2], &WATCHDOG, || ());
-    assert_eq!(pager.count(), 2, "severity=none is never sent");
+    assert_eq!(pager.count(), 2, "severity=none is never sent: {}", json!(pages(&pager)));
 }
 
 #[test]

@@ -95,6 +95,36 @@ fn a_resolve_ends_the_alert_when_the_last_firing_copy_expires() {
 }
 
 #[test]
+fn a_resolve_that_is_repeated_as_the_alert_ends_does_not_bring_it_back() {
+    let levels = ["alertname=A,severity=critical", "alertname=A,severity=warning"];
+    for (n, early) in (0..3).flat_map(|n| (0..8).map(move |early| (n, early))) {
+        let mut world = world(3);
+        let expiry = world.now().wall.plus(model::Duration::from_secs(4));
+        let firing = levels.map(|labels| copy(&world, labels, 4));
+        try_post(&mut world, n, firing.into()).expect("accepted");
+        let resolves = Vec::from(levels.map(|labels| copy(&world, labels, 0)));
+        try_post(&mut world, n, resolves.clone()).expect("accepted");
+        world.run(expiry.since(world.now().wall).to_std() - Duration::from_micros(early * 700));
+        try_post(&mut world, (n + 1) % 3, resolves).expect("accepted");
+        world.run(MINUTE);
+        assert_eq!(sent(&world), [Critical, Fine], "member {n}, step {early}");
+    }
+}
+
+#[test]
+fn a_level_that_is_stale_is_not_announced() {
+    for (ends_in, last) in [(0, Fine), (240, Warning)] {
+        let mut world = world(1);
+        post(&mut world, 0, "alertname=A,severity=critical", 240);
+        post(&mut world, 0, "alertname=A,severity=warning", 240);
+        world.run(5 * MINUTE);
+        post(&mut world, 0, "alertname=A,severity=critical", 0);
+        post(&mut world, 0, "alertname=A,severity=warning", ends_in);
+        assert_eq!(sent(&world), [Critical, last]);
+    }
+}
+
+#[test]
 fn a_resolve_from_a_clock_that_is_ahead_is_no_firing_copy() {
     let mut world = world(1);
     post(&mut world, 0, "alertname=A", 240);

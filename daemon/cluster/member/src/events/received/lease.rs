@@ -55,6 +55,11 @@ impl Lease {
         self.status != LeaseStatus::Firing
     }
 
+    /// The last time at which the level is known to have fired. A repeated resolve doesn't move it.
+    pub(super) fn fired_until(&self) -> Time {
+        if self.is_resolved() { self.resolved_at } else { self.stamp }
+    }
+
     /// When no firing copy can be valid any more.
     pub(super) fn expiry(&self) -> Instant {
         self.expires.max(self.assumed_until)

@@ -137,7 +137,7 @@ impl Leases {
         let may_rise = |lease: &Lease| {
             lease.copy.is_some()
                 && Instant::from(now) < lease.expires
-                && changed_at < Some(lease.stamp)
+                && changed_at < Some(lease.fired_until())
         };
         self.by_level.retain(|lease| lease.level <= level || may_rise(lease));
 
@@ -189,14 +189,12 @@ impl Leases {
         }
 
         // The levels of one alert usually end within a minute of each other. The lower one isn't
-        // announced for that minute.
+        // announced for that minute, nor while it's stale.
         let is_resolved = highest.is_resolved();
-        let ended_at = if is_resolved { highest.resolved_at } else { highest.stamp };
+        let ended_at = highest.fired_until();
         let at = if ended_at == Time(0) { now.wall } else { ended_at };
-        let goes_on = |lease: &&mut Lease| {
-            let is_current = Instant::from(now) < lease.expiry();
-            !lease.is_resolved() && !is_over(lease) && (is_current || is_resolved)
-        };
+        let goes_on =
+            |lease: &&mut Lease| !lease.is_resolved() && Instant::from(now) < lease.expiry();
         if let Some(next) = lower.iter_mut().find(goes_on) {
             let (level, copy) = (next.level, next.copy.take());
             self.by_level.retain(|lease| lease.level <= level);
