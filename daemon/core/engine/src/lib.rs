@@ -60,7 +60,7 @@ pub use node::Edge;
 pub use node::alert::{AlertOutline, HeldAlert, Hold, JudgedField, JudgedValues, TimerReset};
 pub use node::deadman::{DeadmanTexts, Isolation};
 pub use node::join::StalledInput;
-pub use node::query::{PastQueries, UserQuery};
+pub use node::query::{Absence, PastQueries, PastResult, UserQuery};
 pub use order::DEFAULT_LATENESS;
 pub use overrides::{Override, TagMatcher};
 pub use plan::{

@@ -71,6 +71,7 @@ use crate::group::Grouping;
 use crate::message::GroupedPoint;
 use crate::plan::total_input::Changes;
 use crate::plan::{Lookback, Ordering};
+use crate::query_result::Series;
 use crate::size::Measurement;
 use crate::snapshot::codec::{Decoded, Decoder};
 use crate::snapshot::{Resumption, SavedFields};
@@ -353,6 +354,9 @@ pub(crate) trait RunningNode: Send {
 
     /// Receives the response to the node's open request.
     fn answer(&mut self, _answer: Answer, _out: &mut Out<'_>) {}
+
+    /// See [`crate::Task::handle_result`].
+    fn past_result(&mut self, _at: Time, _series: Vec<Series>, _out: &mut Out<'_>) {}
 
     /// Receives a message from the agent of a user-defined function.
     fn agent_message(&mut self, _message: FromAgent, _out: &mut Out<'_>) {}

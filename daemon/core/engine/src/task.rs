@@ -1,9 +1,10 @@
 //! A running task.
 //!
-//! Inputs: [`Task::handle_points`], [`Task::handle_batch`], [`Task::handle_answer`],
-//! [`Task::handle_agent`], [`Task::handle_timeout`], [`Task::handle_clock_step`], [`Task::stop`]
-//! and [`Task::suspend`]. After each, call [`Task::poll_effect`] until it returns `None`, then
-//! check [`Task::poll_timeout`]. All other methods are read-only.
+//! Inputs: [`Task::handle_points`], [`Task::handle_batch`], [`Task::handle_result`],
+//! [`Task::handle_answer`], [`Task::handle_agent`], [`Task::handle_timeout`],
+//! [`Task::handle_clock_step`], [`Task::stop`] and [`Task::suspend`]. After each, call
+//! [`Task::poll_effect`] until it returns `None`, then check [`Task::poll_timeout`]. All other
+//! methods are read-only.
 
 mod backlog;
 mod clock_step;
@@ -60,6 +61,7 @@ use crate::memory_budget::Account;
 use crate::message::GroupedPoint;
 use crate::node::alert::AlertNode;
 use crate::node::ensure;
+use crate::node::query::PastResult;
 use crate::order::{Policy, Role, Stage};
 use crate::plan::Plan;
 use crate::timers::Basis;
@@ -319,6 +321,19 @@ impl Task {
         self.graph.begin_call(now);
         let (node, mut out) = self.graph.node(id, world);
         node.batch(batch, &mut out);
+    }
+
+    /// Passes a whole result to a `query` node in a replay, even an empty one. The node treats it
+    /// like a live one, so it may make a request, which needs its answer before the next result.
+    pub fn handle_result(&mut self, now: Time, result: PastResult, world: &dyn World) {
+        let PastResult { query, at, series } = result;
+        let Some(id) = self.sources().nth(query).filter(|_| self.finishing.is_none()) else {
+            return;
+        };
+        self.throughput.count(now, series.iter().map(|series| series.points.len() as u64).sum());
+        self.graph.begin_call(now);
+        let (node, mut out) = self.graph.node(id, world);
+        node.past_result(at, series, &mut out);
     }
 
     fn sources(&self) -> impl Iterator<Item = usize> {

@@ -324,6 +324,7 @@ impl Runner {
             rollout: engine::Rollout::default(),
             queries_past: false,
             replay: None,
+            replay_shift: model::Duration(0),
             catch_up: self.context.catch_up,
             disabled_handlers: self.context.disabled_handlers.clone(),
             zone: self.context.zone.clone(),

@@ -5,7 +5,7 @@
 //!
 //! A failed query counts as an error, and the next one runs on schedule, unless InfluxDB has an
 //! outage: see [`missed_queries`]. Only this node waits while a query is running. In a replay, the
-//! node makes no queries and receives recorded batches instead.
+//! node has no schedule, and receives past results or recorded batches instead.
 
 mod empty_groups;
 mod missed_queries;
@@ -18,10 +18,11 @@ mod statement;
 use model::{Batch, Duration, Str, Tags, Time};
 use tick::{ArgType, Signature, Value};
 
+pub use self::empty_groups::Absence;
 use self::empty_groups::EmptyGroups;
 pub(crate) use self::empty_groups::{CountedGroups, Stop};
 use self::missed_queries::Recovery;
-pub use self::past_queries::{PastQueries, UserQuery};
+pub use self::past_queries::{PastQueries, PastResult, UserQuery};
 use self::schedule::Schedule;
 use self::statement::Statement;
 use super::{
@@ -32,7 +33,8 @@ use crate::effect::{Answer, NodeRequest};
 use crate::graph::Out;
 use crate::message::GroupedPoint;
 use crate::plan::Link;
-use crate::size::{Allowance, Measurement};
+use crate::query_result::Series;
+use crate::size::Measurement;
 use crate::snapshot::codec::{Codec as _, Decoded, Decoder, codec};
 use crate::snapshot::{Resumption, SavedFields, SnapshotOrigin};
 use crate::task::{GroupState, LastData, Outage, Settings, StateVisitor};
@@ -132,7 +134,7 @@ impl QueryDefinition {
     }
 
     fn compile(&self, settings: &Settings) -> Result<(Statement, Schedule), String> {
-        let statement = Statement::new(self, Allowance::new(settings.max_result_bytes()))?;
+        let statement = Statement::new(self, settings)?;
         let schedule = self.schedule(settings)?;
         statement.check_sources(&settings.dbrps)?;
         Ok((statement, schedule))
@@ -268,11 +270,30 @@ impl QueryNode {
         out.batch(batch);
     }
 
+    /// Emits the rows of the query for `tick`, and what follows for the groups that it lacks.
+    fn emit_result(&mut self, tick: Time, series: Vec<Series>, out: &mut Out<'_>) {
+        let found = series.len();
+        if found == 0 {
+            out.report_activity(&self.expiring, SourceActivity::EmptyAnswer);
+        }
+        let (batches, filled) = self.statement.batches(tick, series);
+        out.ok(filled);
+        out.set_scheduled(tick);
+        for batch in &batches[..found] {
+            let may_be_low = self.empty.is_active() && out.acts_on_silence();
+            let deferred = out.unconfirmed(may_be_low, |out| self.emit(batch, out));
+            self.empty.add_found(tick, batch, deferred, out);
+        }
+        batches[found..].iter().for_each(|batch| out.filled(batch));
+        self.notify_joins(tick, out);
+        self.empty.handle_result(tick, &self.statement, out);
+    }
+
     /// Lets outer joins fill the groups that the result for `tick` lacks.
     fn notify_joins(&self, tick: Time, out: &mut Out<'_>) {
-        let Some(next) = self.schedule.after(tick).filter(|_| out.acts_on_silence()) else {
-            return;
-        };
+        let shift = self.statement.shift;
+        let next = self.schedule.after(tick.minus(shift)).map(|next| next.plus(shift));
+        let Some(next) = next.filter(|_| out.acts_on_silence()) else { return };
         for (join, shift) in &*self.joins {
             out.report_answered(*join, self.statement.earliest_time(next).plus(*shift));
         }
@@ -365,27 +386,16 @@ impl RunningNode for QueryNode {
         };
         let in_gap = self.recovery.sending_if_missed(tick, out);
         self.next = self.recovery.after_success(&self.schedule, tick, out);
-        let found = series.len();
-        if found == 0 {
-            out.report_activity(&self.expiring, SourceActivity::EmptyAnswer);
-        }
-        let (batches, filled) = self.statement.batches(tick, series);
-        out.ok(filled);
-        out.set_scheduled(tick);
-        let mut emit = |out: &mut Out<'_>| {
-            for batch in &batches[..found] {
-                let may_be_low = self.empty.is_active() && out.acts_on_silence();
-                let deferred = out.unconfirmed(may_be_low, |out| self.emit(batch, out));
-                self.empty.add_found(tick, batch, deferred, out);
-            }
-            batches[found..].iter().for_each(|batch| out.filled(batch));
-            self.notify_joins(tick, out);
-            self.empty.handle_result(tick, &self.statement, out);
-        };
         match in_gap {
-            Some(sending) => out.with_sending(sending, emit),
-            None => emit(out),
+            Some(sending) => out.with_sending(sending, |out| self.emit_result(tick, series, out)),
+            None => self.emit_result(tick, series, out),
         }
+    }
+
+    fn past_result(&mut self, at: Time, series: Vec<Series>, out: &mut Out<'_>) {
+        let tick = at.plus(self.statement.shift);
+        self.last = Some(tick);
+        self.emit_result(tick, self.statement.shifted(series), out);
     }
 
     fn is_source(&self) -> bool {

@@ -72,6 +72,8 @@ pub struct Settings {
     pub forgotten: crate::Forgotten,
     /// The id of the replay that the task runs in; `None` for a live task.
     pub replay: Option<Str>,
+    /// What a replay adds to the times of the data in InfluxDB.
+    pub replay_shift: Duration,
     /// Handler kinds disabled with `-disable-handlers`.
     pub disabled_handlers: Arc<BTreeSet<Str>>,
     /// The zone of `hour()`, `day()` and similar functions.
@@ -103,6 +105,7 @@ impl Settings {
             inhibitors: crate::Inhibitors::default(),
             forgotten: crate::Forgotten::default(),
             replay: None,
+            replay_shift: Duration(0),
             disabled_handlers: Arc::default(),
             zone: TimeZone::UTC,
             seed: 1,

@@ -6,18 +6,18 @@
 //! the range. Its alert must then stay as it is. The results don't tell these apart. So if a zero or
 //! a result could change an alert, the node first asks for the last points of the group's series.
 
-use model::{Batch, Duration, Fields, Group, Str, Time, Value};
+use model::{Batch, Duration, Fields, Group, Str, Tags, Time, Value};
 
 use super::select::Totals;
 use super::statement::{MAX_GROUPS, Statement};
-use crate::effect::{Answer, NodeRequest};
+use crate::effect::{Answer, NodeRequest, Query};
 use crate::graph::{Deferred, Out, Sending};
 use crate::group::Groups;
 use crate::last_seen::SeriesKey;
 use crate::plan::SilenceReaders;
 use crate::query_result::Series;
 use crate::snapshot::codec::codec;
-use crate::source::{MISSING_DIVISOR, Sources};
+use crate::source::{MISSED_REPORTS, MISSING_DIVISOR, Sources};
 
 /// The points of each series that tell whether it is sampled, and whether it has just come back.
 const POINTS_PER_SERIES: usize = 64;
@@ -78,11 +78,8 @@ codec!(
 impl Counted {
     /// True if the group's host has stopped reporting before the end of a range. `latest` is the
     /// series of the group that has reported last.
-    fn is_down(&mut self, latest: Option<&LastReport<'_>>, (start, end): (Time, Time)) -> bool {
-        let tolerance = Duration(end.since(start).0 / MISSING_DIVISOR);
-        let has_stopped =
-            |last: &&LastReport<'_>| last.is_sampled && end.since(last.next) > tolerance;
-        let time = latest.filter(has_stopped).map(|last| last.time);
+    fn is_down(&mut self, latest: Option<&LastReport<'_>>, range: (Time, Time)) -> bool {
+        let time = latest.filter(|last| last.misses_end_of(range)).map(|last| last.time);
         // A host whose points are always late misses the end of every range, but it moves on.
         let has_moved_on = self.stop.time.is_some() && self.stop.time < time;
         self.stop = Stop { time };
@@ -206,15 +203,8 @@ impl EmptyGroups {
             }
         }
         self.question = first.map(|_| question);
-        let Some((start, end)) = first.map(|found| statement.range(found)) else { return };
-
-        let lookback = Duration(end.since(start).0.saturating_mul(LOOKBACK_PERIODS));
-        let start = start.minus(lookback.max(MIN_LOOKBACK));
-        let (_, stop) = statement.range(question.tick);
-        let tags: Option<Vec<_>> = groups().map(tag_condition).collect();
-        let tags = tags.map_or_default(|all| format!("({}) AND ", all.join(" OR ")));
-        let condition = format!("{tags}time >= '{start}' AND time < '{stop}'");
-        let query = statement.last_points(&condition, POINTS_PER_SERIES);
+        let Some(found) = first else { return };
+        let query = last_points(statement, groups().map(Group::tags), found, question.tick);
         out.request(NodeRequest::Query(Box::new(query)));
     }
 
@@ -228,7 +218,7 @@ impl EmptyGroups {
     ) {
         let Some(question) = self.question else { return };
         let series = match answer {
-            Answer::Series(series) => series,
+            Answer::Series(series) => statement.shifted(series),
             Answer::Failed(why) => {
                 out.error(format_args!("failed to check whether a host has stopped: {why}"));
                 return self.give_up(out);
@@ -267,10 +257,7 @@ impl EmptyGroups {
         let Some(counted) = self.counted.groups.get_mut(group) else { return };
         let (start, end) = statement.range(counted.found);
         let is_own = |last: &&LastReport<'_>| {
-            let has = |(key, value): &(Str, Str)| {
-                last.series.tags.get(key).map_or("", |own| own) == &**value
-            };
-            last.time >= start && last.series.name == counted.name && group.tags().iter().all(has)
+            last.time >= start && last.series.name == counted.name && last.has_tags(group.tags())
         };
         let own: Vec<_> = described.iter().filter(is_own).collect();
         let latest = own.iter().copied().max_by_key(|last| last.time);
@@ -309,14 +296,56 @@ impl EmptyGroups {
     }
 }
 
+/// The query for the last points of some groups, up to the end of the range for `tick`. `found` is
+/// the scheduled time of a query that has had rows for them.
+pub(super) fn last_points<'a>(
+    statement: &Statement,
+    groups: impl Iterator<Item = &'a Tags>,
+    found: Time,
+    tick: Time,
+) -> Query {
+    let (start, end) = statement.range(found.minus(statement.shift));
+    let lookback = Duration(end.since(start).0.saturating_mul(LOOKBACK_PERIODS));
+    let start = start.minus(lookback.max(MIN_LOOKBACK));
+    let (_, stop) = statement.range(tick.minus(statement.shift));
+    let tags: Option<Vec<_>> = groups.map(tag_condition).collect();
+    let tags = tags.map_or_default(|all| format!("({}) AND ", all.join(" OR ")));
+    let condition = format!("{tags}time >= '{start}' AND time < '{stop}'");
+    statement.last_points(&condition, POINTS_PER_SERIES)
+}
+
 /// The condition for the series of a group. `None` if it has no tags, or they would need escapes.
-fn tag_condition(group: &Group) -> Option<String> {
+fn tag_condition(group: &Tags) -> Option<String> {
     let is_plain = |text: &str| !text.contains(|c: char| c.is_control() || "'\"\\;".contains(c));
     let test = |(key, value): &(Str, Str)| {
         (is_plain(key) && is_plain(value)).then(|| format!("\"{key}\" = '{value}'"))
     };
-    let tests = group.tags().iter().map(test).collect::<Option<Vec<_>>>()?;
+    let tests = group.iter().map(test).collect::<Option<Vec<_>>>()?;
     (!tests.is_empty()).then(|| tests.join(" AND "))
+}
+
+/// Why the range of a query lacks reports of a sampled host.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Absence {
+    /// Its points end at `last`. Until it is overdue, the next ones may just be late.
+    Stopped { last: Time, is_overdue: bool },
+    /// It has come back, or has first appeared, within the range.
+    Returned,
+}
+
+/// What the result of [`last_points`] says about the host of a group.
+pub(super) fn absence(all: &[Series], group: &Tags, range: (Time, Time)) -> Option<Absence> {
+    let (start, end) = range;
+    let mut own = describe(all, range);
+    own.retain(|last| last.has_tags(group));
+    let latest = own.iter().max_by_key(|last| last.time)?;
+    if latest.misses_end_of(range) {
+        let step = latest.next.since(latest.time);
+        let is_overdue = end.since(latest.time).0 > step.0.saturating_mul(MISSED_REPORTS);
+        return Some(Absence::Stopped { last: latest.time, is_overdue });
+    }
+    let mut current = own.iter().filter(|last| last.time >= start);
+    (latest.was_down && current.all(|last| last.was_down)).then_some(Absence::Returned)
 }
 
 struct LastReport<'a> {
@@ -327,6 +356,18 @@ struct LastReport<'a> {
     is_sampled: bool,
     /// True if it has come back within the range in doubt.
     was_down: bool,
+}
+
+impl LastReport<'_> {
+    fn has_tags(&self, tags: &Tags) -> bool {
+        let own = |key: &Str| self.series.tags.get(key).map_or("", |own| own);
+        tags.iter().all(|(key, value)| own(key) == &**value)
+    }
+
+    /// True if the series is sampled, and has stopped reporting before the end of a range.
+    fn misses_end_of(&self, (start, end): (Time, Time)) -> bool {
+        self.is_sampled && end.since(self.next) > Duration(end.since(start).0 / MISSING_DIVISOR)
+    }
 }
 
 fn describe(all: &[Series], (start, end): (Time, Time)) -> Vec<LastReport<'_>> {

@@ -1,8 +1,11 @@
-//! Queries for recordings: those that a node would have made in a past time range, and those that a
-//! user writes.
+//! Queries for recordings and replays: those that a node would have made in a past time range, and
+//! those that a user writes.
 
-use model::{Batch, Str, Time};
+use std::ops::Range;
 
+use model::{Batch, Str, Tags, Time};
+
+use super::empty_groups::{self, Absence};
 use super::schedule::Schedule;
 use super::select::Select;
 use super::statement::Statement;
@@ -19,6 +22,16 @@ pub struct PastQueries {
     schedule: Schedule,
     next: Option<Time>,
     to: Time,
+}
+
+/// The result of one of the [`PastQueries`], with the times that it has in InfluxDB.
+#[derive(Clone, Debug)]
+pub struct PastResult {
+    /// The index of its node in [`crate::Plan::past_queries`].
+    pub query: usize,
+    /// The scheduled time of the query.
+    pub at: Time,
+    pub series: Vec<Series>,
 }
 
 impl QueryDefinition {
@@ -46,6 +59,24 @@ impl PastQueries {
     /// The query for any time, whatever the range and the schedule.
     pub fn query_at(&self, at: Time) -> Query {
         self.statement.query(at)
+    }
+
+    /// The time range of the query at `at`.
+    pub fn range(&self, at: Time) -> Range<Time> {
+        let (start, end) = self.statement.range(at);
+        start..end
+    }
+
+    /// The query that shows whether the host of a group was down in the range for `at`. The group
+    /// has had rows at `found`. Returns `None` if the node's query has a subquery.
+    pub fn last_points(&self, group: &Tags, found: Time, at: Time) -> Option<Query> {
+        let query = || empty_groups::last_points(&self.statement, [group].into_iter(), found, at);
+        self.statement.reads_points().then(query)
+    }
+
+    /// Judges the result of [`Self::last_points`] as a running task does.
+    pub fn absence(&self, group: &Tags, at: Time, last_points: &[Series]) -> Option<Absence> {
+        empty_groups::absence(last_points, group, self.statement.range(at))
     }
 
     /// Converts the result of the query at `at`. Results must be passed in order. As in a running

@@ -14,6 +14,7 @@ use crate::node::ensure;
 use crate::query_result::Series;
 use crate::size::{Allowance, TooLarge};
 use crate::snapshot::codec::codec;
+use crate::task::Settings;
 
 /// Maximum number of groups that are filled.
 pub(super) const MAX_GROUPS: usize = 10_000;
@@ -35,6 +36,8 @@ pub(super) struct Statement {
     pub(super) filled: Groups<Filled>,
     /// The memory that the filled rows of one query may take.
     allowance: Allowance,
+    /// See [`Settings::replay_shift`].
+    pub(super) shift: Duration,
 }
 
 #[derive(Clone, Debug)]
@@ -49,7 +52,7 @@ pub(super) struct Filled {
 codec!(Filled { name, fields, missed });
 
 impl Statement {
-    pub(super) fn new(definition: &QueryDefinition, allowance: Allowance) -> Result<Self, String> {
+    pub(super) fn new(definition: &QueryDefinition, settings: &Settings) -> Result<Self, String> {
         let select = Select::parse(&definition.text)?;
         let mut intervals = Vec::new();
         let mut tags = Vec::new();
@@ -83,7 +86,9 @@ impl Statement {
         let definition = definition.clone();
         let interval = intervals.pop();
         let filled = Groups::default();
-        let statement = Self { definition, select, interval, tags, fill, filled, allowance };
+        let allowance = Allowance::new(settings.max_result_bytes());
+        let shift = settings.replay_shift;
+        let statement = Self { definition, select, interval, tags, fill, filled, allowance, shift };
         // Tell the author now. The daemon checks each query again when it sends it.
         statement.query(Time(0)).check_read_only()?;
         Ok(statement)
@@ -137,6 +142,14 @@ impl Statement {
         let dimensions = [time.as_slice(), &self.tags].concat().join(", ");
         let statement = self.select.statement(&range, &dimensions, &self.fill);
         Query { influxdb: self.definition.cluster.clone(), statement }
+    }
+
+    /// Moves a result from the times in InfluxDB to those of the task.
+    pub(super) fn shifted(&self, mut result: Vec<Series>) -> Vec<Series> {
+        for point in result.iter_mut().flat_map(|series| &mut series.points) {
+            point.time = point.time.plus(self.shift);
+        }
+        result
     }
 
     /// Converts the result of the query at `tick`: one batch for each series, then the filled
@@ -221,13 +234,18 @@ impl Statement {
     /// `later` nodes. Returns `None` if there are none, and with a `fill` or a subquery.
     pub(super) fn totals(&self, later: impl Iterator<Item = &'static str>) -> Option<Totals> {
         let totals = self.select.totals.or_else(|| later.filter_map(Totals::of_function).max());
-        totals.filter(|_| self.fill.is_empty() && !self.select.has_subquery)
+        totals.filter(|_| self.fill.is_empty() && self.reads_points())
     }
 
     /// The earliest time that a batch of the query at `tick` can have.
     pub(super) fn earliest_time(&self, tick: Time) -> Time {
         let first_row = self.interval.and_then(|_| self.row_times(tick).next());
         first_row.unwrap_or(self.range(tick).1)
+    }
+
+    /// True if the statement reads stored points, rather than the results of another one.
+    pub(super) fn reads_points(&self) -> bool {
+        !self.select.has_subquery
     }
 
     /// A query for the last points of each series, whatever the statement's own condition is.
@@ -241,13 +259,14 @@ impl Statement {
 
     /// The times that the rows of an aggregating query at `tick` have.
     fn row_times(&self, tick: Time) -> impl Iterator<Item = Time> + use<> {
-        let (Time(start), Time(stop)) = self.range(tick);
+        let shift = self.shift;
+        let (Time(start), Time(stop)) = self.range(tick.minus(shift));
         let (first, length) = match self.interval(Time(start)) {
             Some((length, offset)) => {
                 (start - (start - offset.0).rem_euclid(length.0.max(1)), length)
             }
             None => (start, self.definition.period),
         };
-        (first..stop).step_by(length.0.max(1) as usize).map(Time)
+        (first..stop).step_by(length.0.max(1) as usize).map(move |time| Time(time).plus(shift))
     }
 }
