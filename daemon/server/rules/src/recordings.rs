@@ -39,7 +39,7 @@ pub(crate) const TEMPORARY: char = '~';
 pub struct Recordings {
     pub runs: Arc<Runs<TaskKind>>,
     dir: PathBuf,
-    tasks: Arc<Tasks>,
+    pub(crate) tasks: Arc<Tasks>,
     pub(crate) runtime: Handle,
 }
 

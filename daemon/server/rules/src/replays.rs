@@ -5,6 +5,7 @@
 //! virtual time (see the crate `replay`), or at the pace of the recording.
 
 mod effects;
+mod past_results;
 mod play;
 
 use std::collections::BTreeMap;
@@ -22,7 +23,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 use tokio::sync::oneshot;
 
-use self::play::{Command, Job};
+use self::past_results::PastResults;
+use self::play::{Command, Job, Reader};
 use crate::recordings::runs::{BackgroundRun, RunResult, RunStatus, Runs};
 use crate::recordings::{Recordings, TEMPORARY};
 use crate::tasks::Tasks;
@@ -129,26 +131,27 @@ impl Replays {
         })
     }
 
-    /// Plays a recording, or data from InfluxDB by way of a temporary file.
     fn run(&self, job: &Job, source: ReplaySource) -> RunResult<Json> {
         let recordings = &self.recordings;
         let kind = job.task.kind;
-        let path = recordings.path(&format!("{TEMPORARY}{}", job.id), kind);
-        let saved = match source {
+        match source {
             ReplaySource::Recording => {
-                return self.play(job, &recordings.path(&job.info.recording, kind));
+                self.play(job, Reader::open(&recordings.path(&job.info.recording, kind), kind)?)
             }
-            ReplaySource::Past(range) => recordings.save_past(
-                &path,
-                recordings.past_queries(&job.task, range)?,
-                range,
-                job.control,
-            ),
-            ReplaySource::Query(query) => recordings.save_query(&path, kind, query, job.control),
-        };
-        let stats = saved.and_then(|()| self.play(job, &path));
-        let _ = std::fs::remove_file(&path);
-        stats
+            ReplaySource::Past(range) => {
+                let queries = recordings.past_queries(&job.task, range)?;
+                let results = PastResults::new(Arc::clone(recordings), queries, range);
+                self.play(job, Reader::Results(results))
+            }
+            // A user's query may return any amount of data in any order, so it goes to a file.
+            ReplaySource::Query(query) => {
+                let path = recordings.path(&format!("{TEMPORARY}{}", job.id), kind);
+                let saved = recordings.save_query(&path, kind, query, job.control);
+                let stats = saved.and_then(|()| self.play(job, Reader::open(&path, kind)?));
+                let _ = std::fs::remove_file(&path);
+                stats
+            }
+        }
     }
 
     /// Inspects the task of a running replay.

@@ -1,4 +1,4 @@
-//! Feeds recorded data to a task, at its original pace or as fast as possible.
+//! Feeds recorded data or past query results to a task, at its original pace or as fast as possible.
 
 use std::io::{self, ErrorKind};
 use std::path::Path;
@@ -8,7 +8,7 @@ use std::time::Duration as Elapsed;
 
 use dataplane::definition::{TaskDefinition, TaskKind};
 use dataplane::runner::udf::{Agent, Wake};
-use engine::{Inhibitors, Settings, Task};
+use engine::{Inhibitors, PastResult, Settings, Task};
 use member::{Input, TaskStarted};
 use model::{Batch, BatchPoint, Duration, Point, Time};
 use platform::system::clock;
@@ -17,6 +17,7 @@ use serde_json::Value as Json;
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::effects::ReplayExecutor;
+use super::past_results::PastResults;
 use super::{ReplayClock, ReplayInfo, Replays, name_of};
 use crate::inspect::stats;
 use crate::recordings::batch_file::BatchReader;
@@ -52,38 +53,44 @@ pub(super) struct Job<'a> {
     pub(super) commands: Receiver<Command>,
 }
 
-enum Reader {
+pub(super) enum Reader {
     Points { file: Box<PointReader>, size: u64, count: u64 },
     Batches(BatchReader),
+    Results(PastResults),
 }
 
 enum Item {
     Point(Arc<Point>),
     /// A batch and the index of its query.
     Batch(usize, Batch),
+    Result(PastResult),
 }
 
 impl Reader {
-    fn open(path: &Path, kind: TaskKind) -> io::Result<Self> {
+    pub(super) fn open(path: &Path, kind: TaskKind) -> Result<Self, String> {
         if kind == TaskKind::Batch {
-            return BatchReader::open(path).map(Self::Batches);
+            return BatchReader::open(path).map(Self::Batches).map_err(read_failed);
         }
-        let file = Box::new(PointReader::open(path)?);
-        Ok(Self::Points { file, size: path.metadata()?.len(), count: 0 })
+        let file = Box::new(PointReader::open(path).map_err(read_failed)?);
+        Ok(Self::Points { file, size: path.metadata().map_err(read_failed)?.len(), count: 0 })
     }
 
     /// Returns the next item and its time.
-    fn read(&mut self, control: &RunControl) -> io::Result<Option<(Time, Item)>> {
+    fn read(&mut self, control: &RunControl) -> RunResult<Option<(Time, Item)>> {
         match self {
             Self::Points { file, size, count } => {
                 *count += 1;
                 if count.is_multiple_of(PROGRESS_INTERVAL) {
                     control.set_progress(file.position(), *size);
                 }
-                Ok(file.read()?.map(|point| (point.time, Item::Point(point))))
+                Ok(file.read().map_err(read_failed)?.map(|point| (point.time, Item::Point(point))))
             }
             Self::Batches(file) => {
-                Ok(file.read()?.map(|(n, batch)| (batch.tmax, Item::Batch(n, batch))))
+                let next = file.read().map_err(read_failed)?;
+                Ok(next.map(|(query, batch)| (batch.tmax, Item::Batch(query, batch))))
+            }
+            Self::Results(results) => {
+                Ok(results.read(control)?.map(|result| (result.at, Item::Result(result))))
             }
         }
     }
@@ -97,14 +104,13 @@ fn read_failed(error: io::Error) -> String {
 }
 
 impl Replays {
-    /// Plays a file to its end, and returns the statistics of the task.
-    pub(super) fn play(&self, job: &Job, path: &Path) -> RunResult<Json> {
+    /// Plays the data to its end, and returns the statistics of the task.
+    pub(super) fn play(&self, job: &Job, mut reader: Reader) -> RunResult<Json> {
         let runner = &self.tasks.runner;
         let name = name_of(job.id, &job.task.id);
         // Agents of user-defined functions are spawned on the runtime.
         let _runtime = self.recordings.runtime.enter();
-        let mut reader = Reader::open(path, job.task.kind).map_err(read_failed)?;
-        let first = reader.read(job.control).map_err(read_failed)?;
+        let first = reader.read(job.control)?;
         let now = clock::now();
         let recorded = first.as_ref().map_or(now, |(time, _)| *time);
         let start = if job.info.recording_time { recorded } else { now };
@@ -115,8 +121,9 @@ impl Replays {
         let settings = runner.settings(&job.task);
         // A replay must not make the live tasks refuse groups.
         let budget = engine::Budget::new(settings.budget.limit());
-        let player =
-            Player::start(&plan, &Settings { replay, inhibitors, budget, ..settings }, start)?;
+        let shift = start.since(recorded);
+        let settings = Settings { replay, replay_shift: shift, inhibitors, budget, ..settings };
+        let player = Player::start(&plan, &settings, start)?;
         // A separate version keeps de-duplication from dropping events that were sent before.
         let inline = player.task().handlers().into_iter().collect();
         let version = xxh3_64(job.id.as_bytes());
@@ -138,7 +145,7 @@ impl Replays {
             agents,
         };
         let pace = (job.info.clock == ReplayClock::Real).then(|| (clock::elapsed(), start));
-        let mut playback = Playback { player, executor, shift: start.since(recorded), pace };
+        let mut playback = Playback { player, executor, shift, pace };
         let result = playback.run(&mut reader, first);
         let stats = stats::stats(&playback.player.task().stats(playback.player.now()));
         drop(playback);
@@ -184,7 +191,7 @@ impl Playback<'_> {
             if !matches!(read, Ok(Some(_))) {
                 self.player.points(&parts, &mut self.executor);
             }
-            next = read.map_err(read_failed)?;
+            next = read?;
         }
         let mut deadline = clock::elapsed() + AGENT_TIMEOUT;
         while !self.player.finish(&mut self.executor) {
@@ -225,6 +232,11 @@ impl Playback<'_> {
                 };
                 self.player.at(time, &mut self.executor, |task, now, world| {
                     task.handle_batch(now, query, &batch, world);
+                });
+            }
+            Item::Result(result) => {
+                self.player.at(time, &mut self.executor, |task, now, world| {
+                    task.handle_result(now, result, world);
                 });
             }
         }
