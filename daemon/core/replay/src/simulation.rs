@@ -16,7 +16,7 @@ use notify::{InhibitionRule, Silence};
 use crate::{Executor, Notification, Player, Receiver, Receivers, Timeline};
 
 /// Returns the result of a query's statement.
-pub type Answers = Box<dyn Fn(&str) -> Vec<Series> + Send>;
+pub type Answers = Box<dyn FnMut(&str) -> Vec<Series> + Send>;
 
 /// Maximum number of points that a script may feed back to itself.
 const MAX_LOOPED: usize = 100_000;
@@ -366,7 +366,7 @@ impl SimulatedExecutor {
                 Some(Answer::Http { status: 200, body: String::new() })
             }
             NodeRequest::Query(query) => {
-                let Some(answers) = &self.answers else {
+                let Some(answers) = &mut self.answers else {
                     self.open.push_back((token, *query));
                     return None;
                 };

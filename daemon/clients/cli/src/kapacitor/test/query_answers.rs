@@ -4,50 +4,99 @@
 
 use std::sync::Arc;
 
-use engine::Series;
+use engine::{Series, tags_agree};
 use model::{BatchPoint, Fields, Point, Str, Tags, Time, Value};
 
 use crate::kapacitor::dbrp;
 
-/// Lists of lines, each with the text that a statement must contain. A list without a text applies
-/// to statements that name its measurement.
+/// A part of the statement with which a task asks for the last points of each series.
+const LAST_POINTS: &str = " GROUP BY * ORDER BY time DESC LIMIT ";
+
 #[derive(Debug, Default)]
-pub(super) struct Answers(pub(super) Vec<(Option<String>, Vec<Arc<Point>>)>);
+pub(super) struct Answers(Vec<Lines>);
+
+#[derive(Debug)]
+struct Lines {
+    /// The text that a statement must contain. Without it, the lines apply to statements that name
+    /// their measurement.
+    key: Option<String>,
+    points: Vec<Arc<Point>>,
+    /// `None` until one of the script's queries has read them.
+    meaning: Option<Meaning>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Meaning {
+    StoredPoints,
+    /// The results of functions. Their times say nothing about those of the stored points.
+    Results,
+}
 
 impl Answers {
+    pub(super) fn add(&mut self, key: Option<String>, points: Vec<Arc<Point>>) {
+        self.0.push(Lines { key, points, meaning: None });
+    }
+
     /// The result of a statement that the engine built.
-    pub(super) fn to(&self, statement: &str) -> Vec<Series> {
-        let Some(QueryShape { from, to, by }) = QueryShape::read(statement) else {
-            return Vec::new();
-        };
-        let mut answer: Vec<Series> = Vec::new();
-        for (part, points) in &self.0 {
-            if part.as_ref().is_some_and(|part| !statement.contains(part.as_str())) {
-                continue;
-            }
-            let is_meant = |point: &&Arc<Point>| {
-                (from..to).contains(&point.time)
-                    && (part.is_some() || names(statement, &point.name))
-            };
-            for point in points.iter().filter(is_meant) {
-                let tags = by.group_tags(&point.tags);
-                let row = BatchPoint {
-                    fields: point.fields.iter().map(as_json).collect::<Fields>(),
-                    tags: tags.clone(),
-                    time: point.time,
-                };
-                match answer
-                    .iter_mut()
-                    .find(|series| series.name == point.name && series.tags == tags)
-                {
-                    Some(series) => series.points.push(row),
-                    None => {
-                        answer.push(Series { name: point.name.clone(), tags, points: vec![row] });
-                    }
-                }
+    pub(super) fn to(&mut self, statement: &str) -> Vec<Series> {
+        let Some(shape) = QueryShape::read(statement) else { return Vec::new() };
+        if statement.starts_with("SELECT * ") && statement.contains(LAST_POINTS) {
+            return self.last_points(statement, &shape);
+        }
+
+        let uppercase = statement.to_uppercase();
+        let has_function = uppercase.split("FROM").next().is_some_and(|head| head.contains('('));
+        let mut answer = Vec::new();
+        for lines in self.0.iter_mut().filter(|lines| lines.has_key_of(statement)) {
+            let mut points = lines.within(statement, &shape).peekable();
+            let is_read = points.peek().is_some();
+            points.for_each(|point| shape.by.add(point, &mut answer));
+            if is_read {
+                let meaning = if has_function { Meaning::Results } else { Meaning::StoredPoints };
+                lines.meaning = Some(meaning);
             }
         }
         answer
+    }
+
+    /// Answers the query with which a task tells a silent log from a host that has stopped. A group
+    /// for which the test has only results gets a single point, so it counts as a log.
+    fn last_points(&self, statement: &str, shape: &QueryShape) -> Vec<Series> {
+        let mut stored = Vec::new();
+        let mut results = Vec::new();
+        for lines in &self.0 {
+            let all = match lines.meaning {
+                Some(Meaning::Results) => &mut results,
+                None if !lines.has_key_of(statement) => continue,
+                Some(Meaning::StoredPoints) | None => &mut stored,
+            };
+            lines.within(statement, shape).for_each(|point| shape.by.add(point, all));
+        }
+
+        results.retain(|result: &Series| {
+            let is_own =
+                |own: &Series| own.name == result.name && tags_agree(&own.tags, &result.tags);
+            !stored.iter().any(is_own)
+        });
+        for result in &mut results {
+            result.points =
+                result.points.drain(..).max_by_key(|row| row.time).into_iter().collect();
+        }
+        stored.extend(results);
+        stored
+    }
+}
+
+impl Lines {
+    fn has_key_of(&self, statement: &str) -> bool {
+        self.key.as_ref().is_none_or(|key| statement.contains(key.as_str()))
+    }
+
+    fn within(&self, statement: &str, shape: &QueryShape) -> impl Iterator<Item = &Arc<Point>> {
+        self.points.iter().filter(move |point| {
+            (shape.from..shape.to).contains(&point.time)
+                && (self.key.is_some() || names(statement, &point.name))
+        })
     }
 }
 
@@ -114,6 +163,17 @@ impl GroupBy {
         }
     }
 
+    /// Adds a line to the series of its group.
+    fn add(&self, point: &Point, answer: &mut Vec<Series>) {
+        let tags = self.group_tags(&point.tags);
+        let fields: Fields = point.fields.iter().map(as_json).collect();
+        let row = BatchPoint { fields, tags: tags.clone(), time: point.time };
+        match answer.iter_mut().find(|series| series.name == point.name && series.tags == tags) {
+            Some(series) => series.points.push(row),
+            None => answer.push(Series { name: point.name.clone(), tags, points: vec![row] }),
+        }
+    }
+
     fn group_tags(&self, tags: &Tags) -> Tags {
         match self {
             Self::All => tags.clone(),
@@ -142,7 +202,8 @@ mod tests {
         let points = parse_lines(lines, &mut Interner::default(), &nowhere, &nowhere);
         let points = points.expect("valid");
         let ask = |part: Option<&str>, statement: &str| {
-            let answers = Answers(vec![(part.map(str::to_owned), points.clone())]);
+            let mut answers = Answers::default();
+            answers.add(part.map(str::to_owned), points.clone());
             let range = "WHERE time >= '1970-01-01T00:00:00.00000001Z' AND time < '1970-01-01T00:00:00.00000002Z'";
             let series = answers.to(&statement.replace("RANGE", range));
             let show = |series: &Series| {

@@ -95,7 +95,7 @@ pub(super) fn check(
         let (lines, end) = input_points::read(sources, folder, start, &script.dbrps()[0])?;
         let lines: Vec<_> = lines.into_iter().map(|arrival| arrival.point).collect();
         given.answers(&lines);
-        answers.0.push((part.clone(), lines));
+        answers.add(part.clone(), lines);
         length = length.max(end);
     }
     let last = |when: When| when.times().last().unwrap_or_default();

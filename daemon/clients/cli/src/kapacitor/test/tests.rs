@@ -284,6 +284,35 @@ fn a_test_fails_if_no_data_reach_the_alert() {
 }
 
 #[test]
+fn a_count_without_rows_is_zero_unless_the_test_has_the_points_of_a_host() {
+    let script = "batch|query('SELECT count(v) AS n FROM telegraf.autogen.m').period(1m).every(1m)\
+                  .groupBy('host')|alert().crit(lambda: \"n\" > 3).stateChangesOnly().topic('t')";
+    check_script(
+        script,
+        "
+- name: regular results are no regular points
+  answers: ['m,host=a n=6 every 1m for 5m']
+  alerts: [CRITICAL at 1m, OK at 6m]
+- name: nor are those with a key
+  answers: {'count(v)': ['m,host=a n=6 every 1m for 5m']}
+  alerts: [CRITICAL at 1m, OK at 6m]
+- name: a host stops
+  answers:
+    count(v): ['m,host=a n=6 every 1m for 5m']
+    SELECT *: ['m,host=a v=1 every 10s for 5m']
+  until: 10m
+  alerts: [CRITICAL at 1m]",
+        expect![[r#"
+            ok      m.test.yaml:4: regular results are no regular points
+            ok      m.test.yaml:7: nor are those with a key
+            ok      m.test.yaml:10: a host stops
+            3 passed in 0.00 s
+            exit 0
+        "#]],
+    );
+}
+
+#[test]
 fn a_batch_test_in_which_no_query_finds_a_line_fails() {
     let script = "batch|query('SELECT v FROM telegraf.autogen.m').period(1m).every(1m)\
                   |alert().crit(lambda: \"v\" > 5.0).log('/tmp/a.log')";
