@@ -265,7 +265,7 @@ fn a_batch_alert_has_a_cause_although_its_last_query_has_no_rows() {
     let (member, influxd) = site_with_lateness("1s");
     let cases = [
         ("high", "mean", r#""v" > 90"#, ", with v=99"),
-        ("low", "count", r#""v" < 1"#, "v=0, because a query returned no rows"),
+        ("low", "count", r#""v" < 1"#, "with v=0 (before: v="),
     ];
     for (task, function, condition, _) in cases {
         let script = format!(
@@ -283,6 +283,66 @@ fn a_batch_alert_has_a_cause_although_its_last_query_has_no_rows() {
             is_named.then_some(()).ok_or(said)
         });
     }
+}
+
+#[test]
+fn a_replay_and_an_explanation_tell_a_silent_log_from_a_host_that_has_stopped() {
+    let (member, influxd) = site_with_lateness("1s");
+    let rules = [
+        ("errors", "count(v) AS v FROM telegraf.autogen.log", "3s", "> 3"),
+        ("busy", "sum(v) AS v FROM telegraf.autogen.load", "3s", "> 250"),
+        ("low", "count(v) AS v FROM telegraf.autogen.load", "30s", "< 30"),
+    ];
+    let scripts = rules.map(|(task, select, period, test)| {
+        let query = format!("batch|query('SELECT {select}').period({period}).every(1s)");
+        let alert = alert(task).replace("> 90", test);
+        (task, format!("{query}.align().groupBy('host'){alert}.stateChangesOnly()"))
+    });
+    for (task, script) in &scripts {
+        member.define_of("batch", task, script);
+    }
+
+    // The host becomes busy and stops. Its points are written ahead of their times.
+    let now = SystemTime::UNIX_EPOCH.elapsed().expect("after 1970").as_secs();
+    let point = |time: u64| {
+        format!("load,host=db1 v={} {time}000000000\n", if time < now { 1 } else { 99 })
+    };
+    influxd.write("telegraf", &(now - 60..now + 3).map(point).collect::<String>());
+    let burst = [0, 1, 50, 500, 502, 890];
+    let burst = burst.map(|millis| format!("log,host=db1 v=1 {now}{millis:03}000000\n"));
+    influxd.write("telegraf", &burst.concat());
+
+    explains(&member, "low", "host=db1", "no-data", "the host has stopped reporting");
+    until("the busy host has stopped", || {
+        let said = member.cli(&["explain", "busy"]).out;
+        let texts = ["The host has stopped reporting", r#""v" > 250 was true from"#];
+        texts.iter().all(|text| said.contains(text)).then_some(()).ok_or(said)
+    });
+    wait_for_level(&member, "errors", "OK");
+    let said = member.cli(&["explain", "errors/db1"]).out;
+    assert!(said.contains("after: v=0") && !said.contains("point from"), "{said}");
+
+    let receiver = Receiver::start();
+    let start = chrono::DateTime::from_timestamp(now as i64 - 5, 0).expect("a time").to_rfc3339();
+    for (task, script) in &scripts {
+        let copy = format!("{task}-copy");
+        let script =
+            script.replace(".topic(", &format!(".post('{}').category(", receiver.url("/")));
+        let dbrps = json!([{"db": "telegraf", "rp": "autogen"}]);
+        let task = json!({"id": copy, "type": "batch", "script": script, "dbrps": dbrps});
+        member.send("POST", "/tasks", &task).expect("defined");
+        for times in [&["-rec-time"][..], &[]] {
+            let words = ["replay-live", "batch", "-task", &copy, "-start", &start];
+            let said = member.cli(&[&words[..], times].concat());
+            assert_eq!(said.code, Some(0), "{}", said.err);
+        }
+    }
+    receiver.wait_for(6);
+    let alerts = receiver.settled(Duration::from_millis(200)).into_iter();
+    let mut alerts: Vec<_> = alerts.map(|alert| format!("{} {}", alert.id, alert.level)).collect();
+    alerts.sort();
+    let live = ["busy/db1 CRITICAL", "errors/db1 CRITICAL", "errors/db1 OK"];
+    assert_eq!(alerts, live.map(|alert| [alert; 2]).concat());
 }
 
 #[test]
@@ -317,6 +377,28 @@ fn the_hour_before_shows_resets_and_a_series_that_has_stopped() {
     influxd.write("telegraf", "past,host=db1 v=99");
     explains(&member, "past", "host=db1", "pending", "reset the .for(10m) timer 7 times");
     explains(&member, "past", "host=db2", "no-data", "reported at least every 1m0s");
+
+    let checks = |ages: std::ops::Range<u16>| {
+        let line = |age: u16| {
+            let value = if (121..=170).contains(&age) { 1 } else { 99 };
+            format!("checks,host=db1 v={value} {}000000000\n", now - u64::from(age))
+        };
+        influxd.write("telegraf", &ages.step_by(10).rev().map(line).collect::<String>());
+    };
+    // The task's windows begin with its first point, and not with the first one in InfluxDB.
+    checks(250..271);
+    let count =
+        r#"|where(lambda: "v" > 90)|window().period(1m).every(1m)|count('v').as('v') ALERT"#;
+    member.define("checks", &script("checks", count).replace("> 90).topic", "< 3).topic"));
+    checks(0..241);
+    wait_for_level(&member, "checks", "OK");
+    let said = member.cli(&["explain", "checks/db1"]).out;
+    assert!(said.contains("with v=1 (before: v=6; after: v=6)"), "{said}");
+
+    member.define("down", &script("down", "ALERT"));
+    let lines = [100, 90, 80, 70].map(|age| format!("down,host=db1 v=99 {}000000000\n", now - age));
+    influxd.write("telegraf", &lines.concat());
+    explains(&member, "down", "host=db1", "no-handler", "The host has stopped reporting");
 }
 
 #[test]
@@ -385,7 +467,14 @@ fn a_batch_task_is_explained_by_its_last_query() {
     let (member, influxd) = site();
     influxd.write("telegraf", "disk,host=db1 used=50\ndisk,host=db2 used=99");
     for (task, select, measurement, tag, cause, text) in [
-        ("low", "mean(used)", "disk", "host=db1", "within-limit", "v=50 (last point: 1h0m"),
+        (
+            "low",
+            "mean(used)",
+            "disk",
+            "host=db1",
+            "within-limit",
+            "v=50 (last result: for the range",
+        ),
         ("high", "mean(used)", "disk", "host=db2", "no-handler", "Firing: CRITICAL"),
         ("series", "mean(used)", "disk", "host=bd1", "no-data", r#"did you mean "db1"?"#),
         ("field", "mean(usd)", "disk", "host=db1", "no-data", r#"did you mean "used"?"#),

@@ -5,7 +5,8 @@
 //! 3. A `task_copy` of the task computes the values from that data. Its effects are discarded.
 //! 4. `rule` puts them beside the state of the running task, which alone decides the level.
 //! 5. `ranking` picks the series to show, and `handlers` follows their alerts further.
-//! 6. `look_back` adds the `reasons` that lie in the past, for the most noteworthy series.
+//! 6. `stopped_host` says if their alerts stay as they are because a host has stopped reporting.
+//! 7. `look_back` adds the `reasons` that lie in the past, for the most noteworthy series.
 //!
 //! For an earlier time, `earlier_time` puts a replay in the place of the running task. An
 //! alert that has ended, or was firing at an earlier time, is a `past_incident`. A caller who may
@@ -27,6 +28,7 @@ mod received;
 mod rule;
 mod sample;
 mod selection;
+mod stopped_host;
 mod subject;
 mod task_copy;
 mod without_rule;
@@ -40,7 +42,7 @@ use client::explain::{Cause, Explanation, SeriesExplanation, Verdict};
 use dataplane::cluster::member_handle::Gone;
 use dataplane::definition::{TaskDefinition, TaskError, TaskKind, TaskStatus};
 use engine::{ActiveAlert, AlertPath, GroupState, Plan, SeriesKey, Settings};
-use futures::future::try_join_all;
+use futures::future::{join_all, try_join_all};
 use model::{Str, Tags, Time};
 use notify::{InvalidMatcher, Matchers};
 use platform::system::{audit, clock};
@@ -54,11 +56,11 @@ use tokio::time::timeout;
 use self::incident::IncidentAt;
 use self::look_back::Past;
 pub use self::rule::closed_filter;
-use self::rule::{Sources, Story};
+use self::rule::{Raised, Sources, Story};
 use self::sample::Samples;
 use self::selection::SeriesSelection;
 use self::subject::Subject;
-use self::task_copy::TaskCopy;
+use self::task_copy::{PastData, TaskCopy};
 use crate::App;
 use crate::status::alerts::AlertSnapshot;
 
@@ -264,6 +266,7 @@ impl Inquiry<'_> {
             published: &published,
             rows: &samples.rows,
             lateness: self.settings.lateness,
+            raised: None,
             now: clock::now(),
         };
         let own_paths: Vec<_> = samples.all.iter().map(|one| self.paths_for(&one.tags)).collect();
@@ -284,7 +287,7 @@ impl Inquiry<'_> {
             try_join_all(stories.into_iter().map(complete)).await?.into_iter().unzip();
         let awaited = if is_active { None } else { samples.awaited };
         let mut waits_for = awaited.or(missing.into_iter().flatten().next());
-        let mut series = self.conclude(stories, samples.is_stored).await?;
+        let mut series = self.conclude(stories, &samples).await?;
 
         let mistake = findings.iter().find(|finding| is_about_data(finding));
         let mistake = mistake.map(|finding| words::no_data(&finding.to_string()));
@@ -302,7 +305,7 @@ impl Inquiry<'_> {
                 waits_for = None;
                 mistake
             }
-            (None, None) => self.without_series(&samples, &state),
+            (None, None) => self.without_series(&samples, &state).await,
         };
         waits_for = waits_for.filter(|_| state.outage.is_none());
 
@@ -314,12 +317,15 @@ impl Inquiry<'_> {
     }
 
     /// The verdict if there is no series to tell about.
-    fn without_series(&self, samples: &Samples, state: &SeriesState) -> Verdict {
+    async fn without_series(&self, samples: &Samples, state: &SeriesState) -> Verdict {
         match (&state.outage, samples.absence.clone()) {
             (Some(outage), Some(failed)) if failed.cause == Cause::Error => {
                 Cause::Error.because(words::sentence(&format!("The query can't run: {outage}")))
             }
             (Some(outage), _) => words::no_data(outage),
+            (None, Some(absence)) if samples.is_stored => {
+                stopped_host::without_rows(self, &samples.runs).await.unwrap_or(absence)
+            }
             (None, Some(absence)) => absence,
             (None, None) => match self.selection.describe() {
                 Some(selection) if self.selection.has_patterns() => {
@@ -334,11 +340,15 @@ impl Inquiry<'_> {
     async fn conclude(
         &self,
         mut stories: Vec<Story<'_>>,
-        is_stored: bool,
+        samples: &Samples,
     ) -> ExplainResult<Vec<SeriesExplanation>> {
+        if samples.is_stored {
+            let extend = |story| stopped_host::extend(self, story, samples);
+            join_all(stories.iter_mut().map(extend)).await;
+        }
         stories.sort_by_key(|story| Reverse(story.verdict.cause));
         if let Some(first) = stories.first_mut() {
-            Box::pin(look_back::extend(self, first, is_stored)).await?;
+            Box::pin(look_back::extend(self, first, samples.is_stored)).await?;
         }
         Ok(stories.into_iter().map(Story::into_explanation).collect())
     }
@@ -450,15 +460,38 @@ impl Inquiry<'_> {
             let end = sources.now.clamp(point.time, point.time.plus(lookback).plus(lookback));
             Some((points::before(self, point, lookback, end).await.ok()?, end))
         };
-        let (past, deliveries) = tokio::join!(past, handlers::deliveries(self, story.active));
-        if let Some((past, end)) = past
-            && let Some(trace) = block_in_place(|| copy.trace_past(sample, &past, end))
-        {
-            story = rule::tell(sample, path, &trace, state, sources);
+        let deliveries = handlers::deliveries(self, story.active);
+        let (past, deliveries, raised) = tokio::join!(past, deliveries, self.raised(&story));
+        let tell = |trace| rule::tell(sample, path, &trace, state, Sources { raised, ..sources });
+        if let Some((points, end)) = past {
+            let replayed = |shift| {
+                let data = PastData { points: &points, results: &[], shift };
+                block_in_place(|| copy.trace_past(sample, data, end)).map(tell)
+            };
+            story = replayed(None).unwrap_or(story);
+            // The windows of the copy may be out of step with those of the running task.
+            if !story.follows_result()
+                && let Some(shift) = story.window_end.and_then(|end| copy.shift_for(path, end))
+            {
+                story = replayed(Some(shift)).filter(Story::follows_result).unwrap_or(story);
+            }
+        } else if raised.is_some() {
+            story = tell(block_in_place(|| copy.trace_latest(sample, samples)));
         }
         let missing = deliveries.is_none().then_some("the alert history");
         handlers::follow(self, &mut story, copy, alerts, deliveries.unwrap_or_default()).await?;
         Ok((story, missing))
+    }
+
+    /// See [`Sources::raised`].
+    async fn raised(&self, story: &Story<'_>) -> Option<Raised> {
+        let id = story.firing.as_ref().filter(|_| self.task.kind == TaskKind::Batch)?;
+        let level = story.active?.alert.level;
+        let read = incident::read(self.app, &self.task.id, id, None);
+        let incidents = timeout(self.time_limit(), read).await.ok()?.ok()?;
+        let incident = IncidentAt::ongoing(&incidents, level)?;
+        let last = incident.changes.last().filter(|last| last.level == level)?;
+        Some(Raised { first: incident.first().raised, level: last.raised })
     }
 }
 

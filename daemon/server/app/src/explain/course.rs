@@ -95,7 +95,7 @@ impl Course {
     pub(super) fn streak(&self, level: Level, time: Time) -> Option<Streak<'_>> {
         let all = &self.moments;
         let is_false = |moment: &Moment| moment.met < level;
-        // Windows and queries of a replay may be out of step with those of the running task.
+        // A replay can't always put its windows and queries in step with those of the running task.
         let next = all.partition_point(|moment| moment.time < time);
         let mut near = [Some(next), next.checked_sub(1)].into_iter().flatten();
         let index = near.find(|index| all.get(*index).is_some_and(|moment| !is_false(moment)))?;
@@ -175,9 +175,18 @@ impl<'a> Recorder<'a> {
         self.paths.iter().find(|path| path.alert.id == node)
     }
 
-    /// The course within these times. Earlier data only fills windows and timers.
-    pub(super) fn into_course(self, path: &AlertPath, times: &Range<Time>) -> Course {
-        let judged = self.moments.into_inner().remove(&path.alert.id).unwrap_or_default();
+    /// The course within these times. Earlier data only fills windows and timers. The copy has
+    /// added `shift` to all times.
+    pub(super) fn into_course(
+        self,
+        path: &AlertPath,
+        times: &Range<Time>,
+        shift: Duration,
+    ) -> Course {
+        let mut judged = self.moments.into_inner().remove(&path.alert.id).unwrap_or_default();
+        for Moment { at, time, timer, .. } in &mut judged {
+            [at, time].into_iter().chain(timer).for_each(|time| *time = time.minus(shift));
+        }
         let mut moments = with_timers(&judged, times.end);
         moments.retain(|moment| moment.at >= times.start);
         let options = &path.options;

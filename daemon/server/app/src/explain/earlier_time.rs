@@ -21,8 +21,8 @@ use tokio::time::timeout;
 
 use super::handlers::{self, CLOCK_MARGIN, NOT_KNOWN, Outcome};
 use super::rule::{self, Sources, Story};
-use super::sample::Samples;
-use super::task_copy::{REPLAYS, TaskCopy, Trace};
+use super::sample::{Run, Samples};
+use super::task_copy::{PastData, REPLAYS, TaskCopy, Trace};
 use super::words::{TOO_SLOW, time};
 use super::{ExplainError, ExplainResult};
 use super::{Inquiry, incident, only, points, queries, ranking};
@@ -35,6 +35,9 @@ pub(super) const MIN_TIMEOUT: std::time::Duration = std::time::Duration::from_se
 /// How far back the last change of an alert is looked for, and among how many.
 const HISTORY: Duration = Duration::from_secs(7 * 24 * 3_600);
 const MAX_CHANGES: usize = 1_000;
+
+/// How long a query is assumed to take at most.
+const QUERY_TIME: Duration = Duration::from_secs(5);
 
 struct Replay {
     samples: Samples,
@@ -58,6 +61,7 @@ pub(super) async fn explain(
         published: &[],
         rows: &samples.rows,
         lateness: inquiry.settings.lateness,
+        raised: None,
         now: at,
     };
     let own_paths: Vec<_> = samples.all.iter().map(|one| inquiry.paths_for(&one.tags)).collect();
@@ -67,12 +71,12 @@ pub(super) async fn explain(
         stories.extend(reached.map(|path| rule::tell(sample, path, trace, state, sources)));
     }
     let (stories, mut notes) = ranking::choose(stories, inquiry);
-    let stories = stories.into_iter().map(|story| with_history(inquiry, story, at));
-    let series = inquiry.conclude(try_join_all(stories).await?, true).await?;
+    let stories = stories.into_iter().map(|story| with_history(inquiry, story, &samples.runs, at));
+    let series = inquiry.conclude(try_join_all(stories).await?, &samples).await?;
 
     let verdict = match series.first() {
         Some(first) => first.verdict.clone(),
-        None => inquiry.without_series(&samples, &SeriesState::default()),
+        None => inquiry.without_series(&samples, &SeriesState::default()).await,
     };
     notes.extend(samples.notes);
     notes.push(if series.is_empty() {
@@ -92,11 +96,12 @@ async fn replay(inquiry: &Inquiry<'_>, paths: &[AlertPath], at: Time) -> Result<
     let copy = block_in_place(|| TaskCopy::for_replay(inquiry, inquiry.time_limit()))?;
     let keep = paths.iter().filter_map(|path| path.options.keep).max().unwrap_or_default();
     let lookback = Duration(copy.lookback().0.saturating_add(keep.min(HISTORY).0));
-    let samples = match inquiry.task.kind {
+    let mut samples = match inquiry.task.kind {
         TaskKind::Stream => points::earlier(inquiry).await?,
         TaskKind::Batch => queries::earlier(inquiry, lookback, at).await?,
     };
-    let mut start = samples.rows.first().map_or(at, |rows| rows.at);
+    samples.is_stored = true;
+    let mut start = samples.rows.first().map_or(at, |rows| rows.run.at);
     let mut results = Vec::new();
     for sample in &samples.all {
         let points = match sample.point() {
@@ -104,7 +109,8 @@ async fn replay(inquiry: &Inquiry<'_>, paths: &[AlertPath], at: Time) -> Result<
             None => Vec::new(),
         };
         start = points.first().map_or(start, |first| start.min(first.time));
-        results.push(block_in_place(|| copy.replay(sample, &points, &samples.rows, at))?);
+        let data = PastData { points: &points, results: &samples.results, shift: None };
+        results.push(block_in_place(|| copy.replay(sample, data, at))?);
     }
     Ok(Replay { samples, results, start })
 }
@@ -113,9 +119,10 @@ async fn replay(inquiry: &Inquiry<'_>, paths: &[AlertPath], at: Time) -> Result<
 async fn with_history<'a>(
     inquiry: &Inquiry<'_>,
     story: Story<'a>,
+    runs: &[Run],
     at: Time,
 ) -> ExplainResult<Story<'a>> {
-    let change = last_change(inquiry, &story, at).await?;
+    let change = last_change(inquiry, &story, runs, at).await?;
     let Story { active, mut steps, mut verdict, .. } = story;
     if let Some(AlertRecord { id, level, raised, .. }) = &change {
         steps.push(Step::new("history", &**id, format!("{level} since {}", time(*raised))));
@@ -154,6 +161,7 @@ async fn with_history<'a>(
 async fn last_change(
     inquiry: &Inquiry<'_>,
     story: &Story<'_>,
+    runs: &[Run],
     at: Time,
 ) -> ExplainResult<Option<AlertRecord>> {
     let mut selector = Selector { task: inquiry.task.id.clone(), ..Selector::default() };
@@ -171,8 +179,14 @@ async fn last_change(
         story.active.is_some()
             || tags_agree(&record.tags.clone().into_iter().collect(), &story.sample.tags)
     };
-    let changes = history::read(inquiry.app, query).await?.history;
-    Ok(changes.into_iter().rfind(|record| record.time <= at && is_of_series(record)))
+    // The event of a later query may have the time at which its range starts, which is before `at`.
+    let latest_run = at.plus(inquiry.settings.lateness).plus(QUERY_TIME);
+    let is_of_later_query = |record: &AlertRecord| {
+        record.raised > latest_run && runs.iter().any(|run| record.time > run.range.start)
+    };
+    let mut changes = history::read(inquiry.app, query).await?.history;
+    changes.retain(|record| record.time <= at && !is_of_later_query(record));
+    Ok(changes.into_iter().rfind(is_of_series))
 }
 
 /// What the handlers did with a change of level, in summary.

@@ -20,13 +20,13 @@ use super::incident::{self, IncidentAt};
 use super::reasons::{self, Edit, EditKind, Evidence, OLD, RECENT_EDIT, Reason};
 use super::rule::{Story, too_short};
 use super::sample::shared_tags;
-use super::task_copy::{REPLAYS, TaskCopy};
-use super::{ExplainResult, Inquiry, handlers, near_silence, points, queries, words};
+use super::task_copy::{PastData, REPLAYS, TaskCopy};
+use super::{ExplainResult, Inquiry, handlers, near_silence, points, queries, stopped_host, words};
 use crate::App;
 use crate::status::incidents;
 
 /// How far back a course goes, unless `.for()` is long.
-const SPAN: Duration = Duration::from_secs(3_600);
+pub(super) const SPAN: Duration = Duration::from_secs(3_600);
 
 /// A course covers at least this many times the length of `.for()`.
 const DELAYS_PER_SPAN: i64 = 4;
@@ -35,7 +35,7 @@ const DELAYS_PER_SPAN: i64 = 4;
 const AFTER_RISE: Duration = Duration::from_secs(900);
 
 /// The least time that a look back may take.
-const MIN_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(10);
+pub(super) const MIN_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(10);
 
 /// The course of a series around an incident, or why it is not known.
 pub(super) struct Past<'a> {
@@ -44,6 +44,8 @@ pub(super) struct Past<'a> {
     course: Result<Course, String>,
     /// The last reset of `.for()` in the course, unless the alert has fired since.
     reset: Option<TimerReset>,
+    /// The replay has moved its windows: see [`TaskCopy::shift_for`].
+    is_shifted: bool,
     /// The caller may not see the rule, so only what people have done counts as a reason.
     is_withheld: bool,
 }
@@ -57,7 +59,13 @@ pub(super) struct Why {
 
 impl Past<'_> {
     pub(super) fn unknown(why: &str) -> Self {
-        Self { path: None, course: Err(why.to_owned()), reset: None, is_withheld: false }
+        Self {
+            path: None,
+            course: Err(why.to_owned()),
+            reset: None,
+            is_shifted: false,
+            is_withheld: false,
+        }
     }
 
     pub(super) fn withheld() -> Self {
@@ -67,10 +75,6 @@ impl Past<'_> {
     /// The recorded values that the conditions read, or else the first ones.
     pub(super) fn values(&self, record: &AlertRecord) -> String {
         words::recorded_fields(record.fields.iter().filter(|(name, _)| self.is_read(name)))
-    }
-
-    fn has_zero(&self, record: &AlertRecord) -> bool {
-        record.fields.iter().any(|(name, value)| self.is_read(name) && value.as_f64() == Some(0.0))
     }
 
     fn is_read(&self, field: &Str) -> bool {
@@ -135,7 +139,16 @@ pub(super) async fn around<'a>(
     // The result of a window comes with the first point after it, or after the lateness.
     let end = next.map_or(rise.plus(AFTER_RISE), |next| next.plus(Duration::from_secs(60)));
     let times = rise.minus(span(paths))..end.min(clock::now()).max(rise);
-    replay(inquiry, paths, series, Some(&incident.rise().id), times).await
+
+    // The result of a window has the time of its end. But an alert may also have that of a point
+    // within the window, which says nothing about where the running task's windows end.
+    let AlertRecord { id, level, time, .. } = incident.rise();
+    let past = replay(inquiry, paths, series, Some(id), times.clone(), Some(*time)).await;
+    let is_unexplained = past.course.as_ref().is_ok_and(|own| own.streak(*level, *time).is_none());
+    if past.is_shifted && is_unexplained {
+        return replay(inquiry, paths, series, Some(id), times, None).await;
+    }
+    past
 }
 
 pub(super) async fn why_paged(
@@ -186,7 +199,6 @@ pub(super) async fn why_paged(
     let evidence = Evidence {
         incident,
         values: &past.values(rise),
-        may_lack_rows: task.is_some_and(|task| task.kind == TaskKind::Batch) && past.has_zero(rise),
         silences: &silences,
         acknowledgements: &acknowledgements,
         edits: &known_edits(task, edits),
@@ -239,16 +251,10 @@ async fn why_not_firing(inquiry: &Inquiry<'_>, story: &mut Story<'_>) {
     if let Some(point) = sample.point()
         && now.since(point.time) > OLD
         && matches!(cause, WithinLimit | NotJudged | WindowNotFull | Pending)
+        && let Some(verdict) = reasons::stopped(&stopped_host::times(inquiry, point).await, now)
     {
-        let read = points::between(inquiry, &point.tags, point.time.minus(SPAN), point.time);
-        let points = timeout(MIN_TIMEOUT, read).await.ok().and_then(Result::ok).unwrap_or_default();
-        let own =
-            points.iter().filter(|other| other.name == point.name && other.tags == point.tags);
-        let times: Vec<_> = own.map(|other| other.time).collect();
-        if let Some(verdict) = reasons::stopped(&times, now) {
-            story.verdict = verdict;
-            return;
-        }
+        story.verdict = verdict;
+        return;
     }
 
     // Repeating an hour of queries is too costly for a series that looks healthy.
@@ -256,7 +262,7 @@ async fn why_not_firing(inquiry: &Inquiry<'_>, story: &mut Story<'_>) {
     if path.options.delay.is_none() || !is_suspect {
         return;
     }
-    let past = replay(inquiry, paths, &sample.tags, None, now.minus(span(paths))..now).await;
+    let past = replay(inquiry, paths, &sample.tags, None, now.minus(span(paths))..now, None).await;
     // The running task doesn't know of a reset from before it started.
     if let Some(reset) = past.reset.as_ref().filter(|_| cause == WithinLimit && !story.was_reset) {
         story.verdict = too_short(path, reset);
@@ -282,37 +288,37 @@ pub(super) fn span(paths: &[AlertPath]) -> Duration {
     SPAN.max(Duration(delay.0.saturating_mul(DELAYS_PER_SPAN)))
 }
 
+/// `window_end` is a time at which a window of the running task has ended, if one is known.
 async fn replay<'a>(
     inquiry: &Inquiry<'_>,
     paths: &'a [AlertPath],
     series: &'a Tags,
     alert: Option<&Str>,
     times: Range<Time>,
+    window_end: Option<Time>,
 ) -> Past<'a> {
     let time_limit = MIN_TIMEOUT.max(inquiry.wait);
     let recorder = Recorder::new(paths, series, inquiry.task.kind);
+    let mut shift = None;
     let played = async {
         let _turn = REPLAYS.acquire().await;
         let copy = block_in_place(|| TaskCopy::for_replay(inquiry, time_limit))?;
+        shift = window_end.and_then(|end| paths.iter().find_map(|path| copy.shift_for(path, end)));
         let start = times.start.minus(copy.lookback());
         let mut points = Vec::new();
-        let mut rows = Vec::new();
+        let mut results = Vec::new();
         match inquiry.task.kind {
             TaskKind::Stream => {
                 let tags = shared_tags(&inquiry.plan, series);
                 points = points::between(inquiry, &tags, start, times.end).await?;
-                if points.is_empty() {
-                    return Err("InfluxDB has no data from that time".to_owned());
-                }
             }
             TaskKind::Batch => {
-                rows = queries::earlier(inquiry, times.end.since(start), times.end).await?.rows;
-                if rows.is_empty() {
-                    return Ok(BTreeMap::new());
-                }
+                let lookback = times.end.since(queries::in_step(inquiry, start).await);
+                results = queries::earlier(inquiry, lookback, times.end).await?.results;
             }
         }
-        let task = block_in_place(|| copy.watch(series, &points, &rows, times.end, &recorder))?;
+        let data = PastData { points: &points, results: &results, shift };
+        let task = block_in_place(|| copy.watch(series, data, times.end, &recorder))?;
         // An earlier timer may have started before the data that was read.
         let resets = task.timer_resets().filter(|(_, reset)| reset.at >= times.start);
         let resets = resets.filter(|(_, reset)| tags_agree(&reset.tags, series));
@@ -324,7 +330,8 @@ async fn replay<'a>(
     match (played, recorder.path_of(alert)) {
         (Ok(mut resets), Some(path)) => Past {
             path: Some(path),
-            course: Ok(recorder.into_course(path, &times)),
+            course: Ok(recorder.into_course(path, &times, shift.unwrap_or_default())),
+            is_shifted: shift.is_some(),
             reset: resets.remove(&path.alert.id),
             is_withheld: false,
         },

@@ -1,7 +1,7 @@
 //! Explains an incident from the history. That works without InfluxDB, and without the task.
 
 use client::explain::{Explanation, SeriesExplanation, Step};
-use dataplane::definition::TaskDefinition;
+use dataplane::definition::{TaskDefinition, TaskKind};
 use model::{Tags, Time};
 use notify::AlertRecord;
 use platform::system::clock;
@@ -33,8 +33,11 @@ pub(super) async fn explain(
         let values = past.values(change);
         let mut result = format!("{} at {}", change.level, time(change.raised));
         if !values.is_empty() {
-            let age = words::age(change.time, clock::now());
-            result = format!("{result}: {values} (point from {age})");
+            result = format!("{result}: {values}");
+            // The event of a query has the start of its range, the end, or the time of a row.
+            if task.is_none_or(|task| task.kind == TaskKind::Stream) {
+                result = format!("{result} (point from {})", words::age(change.time, clock::now()));
+            }
         }
         steps.push(Step::new("history", &*change.id, result));
     }

@@ -5,7 +5,7 @@ use std::sync::LazyLock;
 
 use client::explain::Cause;
 use dataplane::influxdb::query::query;
-use engine::{GroupState, PastQueries, UserQuery};
+use engine::{GroupState, PastQueries, PastResult, Series, UserQuery};
 use model::{Duration, Time};
 use platform::system::clock;
 use regex::Regex;
@@ -17,7 +17,7 @@ use tokio::time::{Instant, timeout, timeout_at};
 
 use super::ExplainResult;
 use super::Inquiry;
-use super::sample::{Data, Rows, Sample, Samples, shared_tags};
+use super::sample::{Data, Rows, Run, Sample, Samples, shared_tags};
 use super::words::{self, TagValues};
 
 /// Limits for repeating the queries before an earlier time: per node, and in all.
@@ -56,12 +56,14 @@ pub(super) async fn latest(inquiry: &Inquiry<'_>) -> ExplainResult<Samples> {
     for (number, (mut past, (node, at))) in queries.into_iter().zip(runs).enumerate() {
         let repeated = past.query_at(at);
         let statement = repeated.statement.clone();
+        let run = Run { query: number, node, at, range: past.range(at) };
         match timeout_at(deadline, query(&app.influxdbs, repeated)).await {
             Ok(Ok((series, _memory))) => {
                 let batches = past.batches(at, series).into_iter();
                 let batches = batches.filter(|batch| !batch.points.is_empty());
                 let before = samples.rows.len();
-                samples.rows.extend(batches.map(|batch| Rows { query: number, node, at, batch }));
+                samples.rows.extend(batches.map(|batch| Rows { run: run.clone(), batch }));
+                samples.runs.push(run);
                 if samples.rows.len() == before {
                     empty = Some(statement);
                 }
@@ -118,6 +120,7 @@ pub(super) async fn earlier(
     let mut rare = plan.past_queries(settings, end.minus(MAX_INTERVAL), end)?;
     let outline = plan.outline();
     let nodes = (0..outline.len()).filter(|node| outline[*node].kind == "query");
+    let mut samples = Samples::default();
     let mut rows = Vec::new();
     let mut count = 0;
     let shared = shared_tags(plan, &selection.tags);
@@ -129,15 +132,20 @@ pub(super) async fn earlier(
         let past = &mut recent[number];
         for at in runs {
             let result = query(&app.influxdbs, past.query_at(at)).await;
-            let (series, _memory) = result.map_err(|error| format!("the query failed: {error}"))?;
+            let (mut series, _memory) =
+                result.map_err(|error| format!("the query failed: {error}"))?;
             // The first result stays whole, so that a similar series can be suggested.
             let is_first = rows.is_empty();
+            series.retain(|series: &Series| is_first || engine::tags_agree(&series.tags, &shared));
+            samples.results.push(PastResult { query: number, at, series: series.clone() });
+
+            let run = Run { query: number, node, at, range: past.range(at) };
             for batch in past.batches(at, series) {
-                if is_first || engine::tags_agree(batch.group.tags(), &shared) {
-                    count += batch.points.len().max(1);
-                    rows.push(Rows { query: number, node, at, batch });
-                }
+                count += batch.points.len().max(1);
+                rows.push(Rows { run: run.clone(), batch });
             }
+            samples.runs.retain(|earlier| earlier.node != node);
+            samples.runs.push(run);
             if count > MAX_ROWS {
                 return Err(format!(
                     "the queries returned more than {MAX_ROWS} rows; specify more tags"
@@ -145,19 +153,36 @@ pub(super) async fn earlier(
             }
         }
     }
-    rows.sort_by_key(|rows| rows.at);
+    rows.sort_by_key(|rows| rows.run.at);
+    samples.results.sort_by_key(|result| result.at);
     let mut last = BTreeMap::new();
     for rows in rows.iter().filter(|rows| is_selected(inquiry, rows)) {
-        last.insert((rows.batch.group.tags().clone(), rows.node), Data::Rows(rows.clone()));
+        last.insert((rows.batch.group.tags().clone(), rows.run.node), Data::Rows(rows.clone()));
     }
     let why = match &rows[..] {
         [] => "the query returned no results for that time".to_owned(),
         rows => unselected(inquiry, rows),
     };
-    let absence = last.is_empty().then(|| words::no_data(&why));
-    let mut samples = Samples { rows, absence, ..Samples::default() };
+    samples.absence = last.is_empty().then(|| words::no_data(&why));
+    samples.rows = rows;
     samples.add(last.into_iter().map(|((tags, _), data)| Sample { tags, data }));
     Ok(samples)
+}
+
+/// The latest time up to `time` from which unaligned queries run when those of the running task do.
+pub(super) async fn in_step(inquiry: &Inquiry<'_>, time: Time) -> Time {
+    let request = inquiry.state_request(&Samples::default());
+    let Ok(Ok(state)) = inspect::series_state::read(&inquiry.app.tasks, request).await else {
+        return time;
+    };
+    let outline = inquiry.plan.outline();
+    let unaligned = inquiry.plan.unaligned_windows();
+    let earlier = state.groups().find_map(|(node, _, state)| {
+        let GroupState::Query { next: Some(next), .. } = state else { return None };
+        let (_, every) = unaligned.iter().find(|(name, _)| *name == outline[node].name)?;
+        Some(time.minus(Duration(time.since(*next).0.rem_euclid(every.0))))
+    });
+    earlier.unwrap_or(time)
 }
 
 fn is_selected(inquiry: &Inquiry<'_>, rows: &Rows) -> bool {

@@ -40,8 +40,6 @@ pub(super) struct Evidence<'a> {
     pub(super) incident: &'a IncidentAt,
     /// The values that raised the level, such as `free=3`. May be empty.
     pub(super) values: &'a str,
-    /// The task makes queries, and one of those values is zero.
-    pub(super) may_lack_rows: bool,
     /// The silences that match the alert at that level.
     pub(super) silences: &'a [Silence],
     /// The known acknowledgements of the alert's id.
@@ -90,8 +88,6 @@ pub(super) enum Reason<'a> {
     Spike(Period<'a>),
     Lasting(Period<'a>),
     KeptResetting(&'a Course, Resets),
-    /// The values that raised the level. A replay lacks them, because it makes up no zeros.
-    NoRows(&'a str),
     /// The values that raised the level, and why no more is known.
     Unknown(&'a str, String),
 }
@@ -121,7 +117,7 @@ pub(super) fn why_paged<'a>(evidence: &Evidence<'a>) -> Vec<Reason<'a>> {
                 return reasons;
             }
             let resets = keeps_resetting(period.course, period.start());
-            let is_spike = period.is_spike() && !period.course.is_deadman;
+            let is_spike = period.is_spike(evidence.incident) && !period.course.is_deadman;
             reasons.push(if is_spike { Reason::Spike(period) } else { Reason::Lasting(period) });
             reasons.extend(resets);
         }
@@ -144,18 +140,25 @@ pub(super) fn keeps_resetting(course: &Course, end: Time) -> Option<Reason<'_>> 
     Some(Reason::KeptResetting(course, resets))
 }
 
-/// The verdict on a series whose next point is overdue. `times` are those of its last points. A log
-/// or a sensor that reports changes is never overdue.
-pub(super) fn stopped(times: &[Time], now: Time) -> Option<Verdict> {
+/// The longest step of a series whose next point is overdue. `times` are those of its last points.
+/// A log or a sensor that reports changes is never overdue.
+pub(super) fn overdue_step(times: &[Time], now: Time) -> Option<Duration> {
     let (first, later) = times.split_first()?;
     let mut source = Source::new(*first, *first);
     for time in later {
         source.add(*time, *time, Duration(0));
     }
     let step = times.windows(2).map(|pair| pair[1].since(pair[0])).max()?;
+    let age = now.since(*times.last()?);
+    (source.is_sampled() && age.0 > step.0.saturating_mul(MISSED_STEPS)).then_some(step)
+}
+
+/// The verdict on a series that isn't firing, if it has long been overdue.
+pub(super) fn stopped(times: &[Time], now: Time) -> Option<Verdict> {
+    let step = overdue_step(times, now)?;
     let last = *times.last()?;
     let age = now.since(last);
-    (source.is_sampled() && age > OLD && age.0 > step.0.saturating_mul(MISSED_STEPS)).then(|| {
+    (age > OLD).then(|| {
         Cause::NoData
             .because(format!(
                 "No data for {}: this series reported at least every {} until {}.",
@@ -163,7 +166,7 @@ pub(super) fn stopped(times: &[Time], now: Time) -> Option<Verdict> {
                 length(step),
                 time(last)
             ))
-            .with_detail("A series that has stopped reporting can only trigger a deadman alert.")
+            .with_detail(words::ONLY_DEADMAN)
     })
 }
 
@@ -207,9 +210,6 @@ fn period<'a>(evidence: &Evidence<'a>) -> Result<Period<'a>, Reason<'a>> {
     }
     let course = evidence.course.map_err(unknown)?;
     let streak = course.streak(rise.level, rise.time).ok_or_else(|| {
-        if evidence.may_lack_rows {
-            return Reason::NoRows(evidence.values);
-        }
         unknown(&format!("the data now in InfluxDB doesn't reach {} at that time", rise.level))
     })?;
     Ok(Period { course, level: rise.level, streak, values: evidence.values })
@@ -224,13 +224,20 @@ impl Period<'_> {
         self.streak.moments.iter().any(|moment| moment.at < time && moment.level >= self.level)
     }
 
-    fn is_spike(&self) -> bool {
-        let Streak { before: Some(_), moments, after: Some(after) } = self.streak else {
+    fn is_spike(&self, incident: &IncidentAt) -> bool {
+        let Streak { before: Some(before), moments, after: Some(after) } = self.streak else {
             return false;
         };
+        // The running task hasn't seen the end that the replay shows.
+        if after.level < self.level && incident.next_change().is_none() {
+            return false;
+        }
+
+        let lasted = after.at.since(self.start()).0;
         let limit = SPIKE.0.saturating_add(self.course.delay.unwrap_or_default().0);
-        // One value is a spike, however seldom values come.
-        moments.len() == 1 || after.at.since(self.start()).0 <= limit
+        // One value is a spike, however seldom values come, unless the next one was overdue.
+        let step = self.start().since(before.at).0;
+        lasted <= limit || (moments.len() == 1 && lasted <= step.saturating_add(step / 2))
     }
 
     fn condition(&self) -> &str {
@@ -328,10 +335,6 @@ impl fmt::Display for Reason<'_> {
                 write!(f, "{}.", period.values())
             }
             Self::KeptResetting(course, resets) => write_resets(f, course, resets),
-            Self::NoRows(values) => write!(
-                f,
-                "It fired with {values}, because a query returned no rows, which counts as zero."
-            ),
             Self::Unknown("", why) => write!(f, "The cause is unknown: {why}."),
             Self::Unknown(values, why) => {
                 write!(f, "It fired with {values}, but the cause is unknown: {why}.")

@@ -34,6 +34,10 @@ pub(super) struct Story<'a> {
     pub(super) active: Option<&'a ActiveAlert>,
     /// The id of its alert, if that is firing. For an earlier time, the history decides this.
     pub(super) firing: Option<Str>,
+    /// The highest level whose condition is true in the copy. `None` if the copy has tested none.
+    pub(super) met: Option<Level>,
+    /// Where the open window of its group ends, if the last node with state is a time window.
+    pub(super) window_end: Option<Time>,
     /// Its condition has recently been true for less than `.for()`.
     pub(super) was_reset: bool,
     pub(super) steps: Vec<Step>,
@@ -51,7 +55,17 @@ pub(super) struct Sources<'a> {
     pub(super) rows: &'a [Rows],
     /// A query runs at most this long after its scheduled time, because it waits for late points.
     pub(super) lateness: Duration,
+    /// Set for the firing alert of a batch task. Its events may have the time at which a range
+    /// starts, which is a whole period before they were raised.
+    pub(super) raised: Option<Raised>,
     pub(super) now: Time,
+}
+
+/// When a task raised the first event of an incident, and that of its current level.
+#[derive(Clone, Copy)]
+pub(super) struct Raised {
+    pub(super) first: Time,
+    pub(super) level: Time,
 }
 
 /// What the steps have found.
@@ -73,6 +87,8 @@ struct Facts<'a> {
     active: Option<&'a ActiveAlert>,
     /// The last condition that was evaluated: its result, and a clause.
     condition: Option<(Option<bool>, String)>,
+    /// See [`Story::met`].
+    met: Option<Level>,
     /// The clause of `condition` names the age of its values, because they aren't the latest.
     has_older_values: bool,
     /// The last reset of `.for()`, if it's recent and the alert is neither firing nor pending.
@@ -121,7 +137,7 @@ pub(super) fn tell<'a>(
     }
     walk.alert();
     let verdict = walk.verdict();
-    let Facts { group, filter, active, reset, .. } = walk.facts;
+    let Facts { group, filter, active, reset, met, holder, .. } = walk.facts;
     let group = group.unwrap_or(&sample.tags);
     let firing = active.map(|active| &active.alert).filter(|alert| alert.level > Level::Ok);
     Story {
@@ -131,6 +147,11 @@ pub(super) fn tell<'a>(
         passes_filters: filter.is_none(),
         active,
         firing: firing.map(|alert| alert.id.clone()),
+        met,
+        window_end: holder.and_then(|(_, state)| match state {
+            GroupState::TimeWindow { next, .. } => Some(*next),
+            _ => None,
+        }),
         was_reset: reset.is_some(),
         steps: walk.steps,
         verdict,
@@ -161,6 +182,13 @@ pub fn closed_filter(paths: &[AlertPath], inspection: &TaskInspection) -> Option
 }
 
 impl Story<'_> {
+    /// True if the alert has the level that the copy's result calls for, or is waiting to enter it.
+    pub(super) fn follows_result(&self) -> bool {
+        let level = self.active.map_or(Level::Ok, |active| active.alert.level);
+        let pending = self.active.and_then(|active| active.pending).map(|(_, level)| level);
+        self.met == Some(pending.unwrap_or(level))
+    }
+
     pub(super) fn into_explanation(self) -> SeriesExplanation {
         let Self { sample, steps, verdict, .. } = self;
         SeriesExplanation { tags: words::tags(&sample.tags), steps, verdict }
@@ -258,14 +286,17 @@ impl<'a, 'b> Walk<'a, 'b> {
         };
         self.step(node.line, subject, result);
         if let Data::Rows(rows) = &self.sample.data
-            && rows.node == node.id
+            && rows.run.node == node.id
             && let Some(last) = rows.batch.points.last()
         {
             self.fields = last.fields.clone();
+            let latest = rows.own_time().map(|time| age(time, self.now));
             let result = format!(
-                "{}, the latest from {}: {}",
+                "{} for {} to {}{}: {}",
                 count(rows.batch.points.len(), "row"),
-                age(last.time, self.now),
+                time(rows.run.range.start),
+                time(rows.run.range.end),
+                latest.map_or_default(|age| format!(", the latest from {age}")),
                 words::fields(&last.fields)
             );
             self.steps.push(Step::new("result", &*rows.batch.name, result));
@@ -355,8 +386,10 @@ impl<'a, 'b> Walk<'a, 'b> {
                 }
                 self.step(line, subject, &outcome);
                 let clause = format!("{} is {outcome}", words::condition(condition));
-                self.facts.condition =
-                    Some((test.result.map(|holds| holds && !is_only_some), clause));
+                let result = test.result.map(|holds| holds && !is_only_some);
+                let met = result.map(|holds| if holds { *level } else { Level::Ok });
+                self.facts.met = self.facts.met.max(met);
+                self.facts.condition = Some((result, clause));
             } else if self.facts.condition.is_none() {
                 self.step(line, subject, self.live_result(*level));
             }

@@ -1,10 +1,11 @@
 //! The selected series, each with its latest data.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::sync::Arc;
 
 use client::explain::Verdict;
-use engine::{AlertPath, Filter, GroupState, Plan, StalledInput, tags_agree};
+use engine::{AlertPath, Filter, GroupState, PastResult, Plan, StalledInput, tags_agree};
 use model::{Batch, Point, Tags, Time};
 use rules::inspect::series_state::{SeriesState, has_tags, known_tags};
 
@@ -27,14 +28,21 @@ pub(super) enum Data {
     Rows(Rows),
 }
 
-/// One series of the result of a query.
+/// One run of a query.
 #[derive(Clone)]
-pub(super) struct Rows {
+pub(super) struct Run {
     /// The number of the query in its task, and the id of its node.
     pub(super) query: usize,
     pub(super) node: usize,
-    /// When the query ran.
+    /// Its scheduled time.
     pub(super) at: Time,
+    pub(super) range: Range<Time>,
+}
+
+/// One series of the result of a query.
+#[derive(Clone)]
+pub(super) struct Rows {
+    pub(super) run: Run,
     pub(super) batch: Batch,
 }
 
@@ -43,6 +51,10 @@ pub(super) struct Samples {
     pub(super) all: Vec<Sample>,
     /// The results of the queries, also for the series that are not selected.
     pub(super) rows: Vec<Rows>,
+    /// The last run of each query.
+    pub(super) runs: Vec<Run>,
+    /// For an earlier time: what a replay needs of all runs, oldest first.
+    pub(super) results: Vec<PastResult>,
     /// InfluxDB has delivered the points or answered the queries, so it has earlier data, too.
     pub(super) is_stored: bool,
     /// The reason why no series has data.
@@ -57,6 +69,14 @@ pub(super) const NEXT_POINT: &str = "the next point";
 /// The tags that a series shares with all those from which its values are computed.
 pub(super) fn shared_tags(plan: &Plan, series: &Tags) -> Tags {
     series.iter().filter(|(name, _)| plan.separates_by(name)).cloned().collect()
+}
+
+impl Rows {
+    /// The time of the latest row, unless it stands for the whole range. InfluxDB gives such a row
+    /// the time at which the range starts, however recent its points are.
+    pub(super) fn own_time(&self) -> Option<Time> {
+        self.batch.points.last().map(|row| row.time).filter(|time| *time != self.run.range.start)
+    }
 }
 
 impl Sample {
@@ -85,7 +105,7 @@ impl Sample {
     /// True if the path begins with the measurement or the query of this series.
     pub(super) fn reaches(&self, path: &AlertPath) -> bool {
         match &self.data {
-            Data::Unknown(id) | Data::Rows(Rows { node: id, .. }) => {
+            Data::Unknown(id) | Data::Rows(Rows { run: Run { node: id, .. }, .. }) => {
                 path.before.iter().chain([&path.alert]).any(|node| node.id == *id)
             }
             Data::Points(_) => {

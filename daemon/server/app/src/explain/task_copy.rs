@@ -1,25 +1,30 @@
 //! Runs the data of one series through a new copy of a task, and returns what its nodes did.
 //!
-//! The copy shares nothing with the running task. Its effects are discarded, so it sends, writes
-//! and requests nothing.
+//! The copy shares nothing with the running task. Its effects are discarded, so it sends and writes
+//! nothing. Its only requests are the queries that follow from a past result.
 
 use std::slice;
 use std::sync::Arc;
 use std::time::Instant;
 
 use alert::HandlerSpec;
+use dataplane::influxdb::InfluxDbs;
+use dataplane::influxdb::query::query;
 use dataplane::runner::sideload::WithoutReload;
 use engine::{
-    Budget, Feature, Inhibitors, NodeTrace, PathNode, Plan, Settings, Task, World, tags_agree,
+    AlertPath, Answer, Budget, Effect, Feature, Inhibitors, NodeRequest, NodeTrace, PastResult,
+    PathNode, Plan, Settings, Task, World, tags_agree,
 };
 use model::{Duration, Point, Str, Tags, Time};
 use parking_lot::Mutex;
 use platform::system::clock;
 use rules::inspect::series_state::{SeriesRequest, SeriesState, read_state};
+use tokio::runtime::Handle;
 use tokio::sync::Semaphore;
+use tokio::time::timeout_at;
 
 use super::Inquiry;
-use super::sample::{Data, Rows, Sample, Samples, shared_tags};
+use super::sample::{Data, Sample, Samples, shared_tags};
 use super::words::TOO_SLOW;
 
 /// The memory for the state of a copy.
@@ -34,10 +39,20 @@ pub(super) static REPLAYS: Semaphore = Semaphore::const_new(1);
 pub(super) struct TaskCopy {
     plan: Plan,
     settings: Settings,
+    influxdbs: Arc<InfluxDbs>,
     /// An instance of the task that gets no data. It keeps the sources of `sideload` open.
     unused: Mutex<Task>,
     /// No copy computes the past after this time.
     deadline: Instant,
+}
+
+/// The data that a copy plays: the points of a stream task, or the results of a batch task.
+#[derive(Clone, Copy)]
+pub(super) struct PastData<'a> {
+    pub(super) points: &'a [Arc<Point>],
+    pub(super) results: &'a [PastResult],
+    /// See [`TaskCopy::shift_for`].
+    pub(super) shift: Option<Duration>,
 }
 
 #[derive(Default)]
@@ -101,11 +116,24 @@ impl TaskCopy {
         };
         let unused = Task::start(&inquiry.plan, &settings)?.into();
         let deadline = Instant::now() + time_limit;
-        Ok(Self { plan: inquiry.plan.clone(), settings, unused, deadline })
+        let influxdbs = Arc::clone(&inquiry.app.influxdbs);
+        Ok(Self { plan: inquiry.plan.clone(), settings, influxdbs, unused, deadline })
     }
 
     pub(super) fn lookback(&self) -> Duration {
         self.unused.lock().limited_lookback(MIN_LOOKBACK).max(MIN_LOOKBACK)
+    }
+
+    /// What to add to all times, so that a window of the copy ends where one of the running task
+    /// does. Returns `None` if that is so anyway.
+    ///
+    /// An unaligned window counts from the first point that the task got, which a copy can't know.
+    /// So the copy aligns its windows, and the points move by up to half an interval to fit.
+    pub(super) fn shift_for(&self, path: &AlertPath, window_end: Time) -> Option<Duration> {
+        let unaligned = self.plan.unaligned_windows();
+        let window = path.before.iter().rfind(|node| node.kind == "window")?;
+        let (_, every) = unaligned.iter().find(|(name, _)| *name == window.name)?;
+        (!self.settings.align_windows).then(|| window_end.round(*every).since(window_end))
     }
 
     /// The handlers that the script defines for this anonymous topic.
@@ -121,7 +149,7 @@ impl TaskCopy {
         if !self.plan.features().contains(&Feature::RollingAggregates) {
             settings.lateness = Duration(0);
         }
-        let Some(mut task) = self.start(&sample.tags, &settings) else { return Trace::default() };
+        let Ok(mut task) = self.start(&sample.tags, &settings) else { return Trace::default() };
         let now = clock::now();
         match &sample.data {
             Data::Unknown(_) => {}
@@ -134,7 +162,7 @@ impl TaskCopy {
                     if tags_agree(rows.batch.group.tags(), &shared)
                         && Instant::now() < self.deadline
                     {
-                        task.handle_batch(now, rows.query, &rows.batch, &EmptyWorld);
+                        task.handle_batch(now, rows.run.query, &rows.batch, &EmptyWorld);
                     }
                 }
             }
@@ -147,10 +175,11 @@ impl TaskCopy {
     pub(super) fn trace_past(
         &self,
         sample: &Sample,
-        points: &[Arc<Point>],
+        data: PastData<'_>,
         end: Time,
     ) -> Option<Trace> {
-        let task = self.play(&sample.tags, points, &[], end, &EmptyWorld)?;
+        let task = self.play(&sample.tags, data, end, &EmptyWorld).ok()?;
+        let end = end.plus(data.shift.unwrap_or_default());
         Some(Trace { nodes: finish(task, end), has_past: true })
     }
 
@@ -158,33 +187,27 @@ impl TaskCopy {
     pub(super) fn replay(
         &self,
         sample: &Sample,
-        points: &[Arc<Point>],
-        rows: &[Rows],
+        data: PastData<'_>,
         end: Time,
-    ) -> Result<(Trace, SeriesState), &'static str> {
-        let task = self.watch(&sample.tags, points, rows, end, &EmptyWorld)?;
+    ) -> Result<(Trace, SeriesState), String> {
+        let task = self.watch(&sample.tags, data, end, &EmptyWorld)?;
         let request = SeriesRequest { series: vec![sample.tags.clone()], ..<_>::default() };
-        let mut state = read_state(&task, &request, end);
-        for rows in rows {
-            state.note_query(rows.node, rows.at);
-        }
+        let state = read_state(&task, &request, end);
         Ok((Trace { nodes: task.into_trace(), has_past: true }, state))
     }
 
-    /// Plays points or rows until `end`, and returns the task in its last state.
+    /// Plays the data until `end`, and returns the task in its last state.
     pub(super) fn watch(
         &self,
         series: &Tags,
-        points: &[Arc<Point>],
-        rows: &[Rows],
+        data: PastData<'_>,
         end: Time,
         watcher: &impl Watcher,
-    ) -> Result<Task, &'static str> {
-        let task = self.play(series, points, rows, end, watcher).ok_or(TOO_SLOW)?;
+    ) -> Result<Task, String> {
+        let task = self.play(series, data, end, watcher)?;
         if task.is_waiting() || !self.plan.agents().is_empty() {
-            return Err(
-                "the task calls an external program, and explain never makes external calls",
-            );
+            let why = "the task calls an external program, and explain never makes external calls";
+            return Err(why.to_owned());
         }
         Ok(task)
     }
@@ -192,51 +215,84 @@ impl TaskCopy {
     fn play(
         &self,
         series: &Tags,
-        points: &[Arc<Point>],
-        rows: &[Rows],
+        PastData { points, results, shift }: PastData<'_>,
         end: Time,
         watcher: &impl Watcher,
-    ) -> Option<Task> {
-        let mut task = self.start(series, &self.settings)?;
-        let mut now =
-            points.first().map(|point| point.time).or(rows.first().map(|rows| rows.at))?;
+    ) -> Result<Task, String> {
+        let align_windows = self.settings.align_windows || shift.is_some();
+        let mut task = self.start(series, &Settings { align_windows, ..self.settings.clone() })?;
+        let shift = shift.unwrap_or_default();
+        let first = points.first().map(|point| point.time).or(results.first().map(|one| one.at));
+        let mut now = first.ok_or("InfluxDB has no data from that time")?.plus(shift);
+
         for point in points {
+            let mut point = Arc::clone(point);
+            if shift.0 != 0 {
+                let time = point.time.plus(shift);
+                Arc::make_mut(&mut point).time = time;
+            }
             now = self.advance(&mut task, now, point.time, watcher)?;
-            task.handle_points(now, slice::from_ref(point), watcher);
+            task.handle_points(now, slice::from_ref(&point), watcher);
             watcher.note_step(&task, now);
         }
+
         let shared = shared_tags(&self.plan, series);
-        for rows in rows.iter().filter(|rows| tags_agree(rows.batch.group.tags(), &shared)) {
-            now = self.advance(&mut task, now, rows.at, watcher)?;
-            task.handle_batch(now, rows.query, &rows.batch, watcher);
+        for &PastResult { query, at, ref series } in results {
+            now = self.advance(&mut task, now, at, watcher)?;
+            let own = series.iter().filter(|series| tags_agree(&series.tags, &shared));
+            task.handle_result(
+                now,
+                PastResult { query, at, series: own.cloned().collect() },
+                watcher,
+            );
+            self.answer_queries(&mut task, now, watcher)?;
             watcher.note_step(&task, now);
         }
-        self.advance(&mut task, now, end, watcher)?;
-        Some(task)
+
+        self.advance(&mut task, now, end.plus(shift), watcher)?;
+        Ok(task)
     }
 
-    /// Fires the timers up to `end`, and returns that time, or `None` after the deadline.
+    /// Blocks while it makes the queries with which the task checks whether a host has stopped.
+    fn answer_queries(
+        &self,
+        task: &mut Task,
+        now: Time,
+        watcher: &impl Watcher,
+    ) -> Result<(), String> {
+        while let Some(effect) = task.poll_effect() {
+            if let Effect::Request { token, request: NodeRequest::Query(request) } = effect {
+                let answer = timeout_at(self.deadline.into(), query(&self.influxdbs, *request));
+                let answer = Handle::current().block_on(answer).map_err(|_| TOO_SLOW)?;
+                let (series, _memory) = answer.map_err(|why| format!("the query failed: {why}"))?;
+                task.handle_answer(now, token, Answer::Series(series), watcher);
+            }
+        }
+        Ok(())
+    }
+
+    /// Fires the timers up to `end`, and returns that time. Fails after the deadline.
     fn advance(
         &self,
         task: &mut Task,
         mut now: Time,
         end: Time,
         watcher: &impl Watcher,
-    ) -> Option<Time> {
+    ) -> Result<Time, &'static str> {
         while Instant::now() < self.deadline {
             while task.poll_effect().is_some() {}
-            let Some(due) = task.poll_timeout().filter(|due| *due <= end) else { return Some(end) };
+            let Some(due) = task.poll_timeout().filter(|due| *due <= end) else { return Ok(end) };
             now = now.max(due);
             task.handle_timeout(now, watcher);
             watcher.note_step(task, now);
         }
-        None
+        Err(TOO_SLOW)
     }
 
-    fn start(&self, series: &Tags, settings: &Settings) -> Option<Task> {
-        let mut task = Task::start(&self.plan, settings).ok()?;
+    fn start(&self, series: &Tags, settings: &Settings) -> Result<Task, String> {
+        let mut task = Task::start(&self.plan, settings)?;
         task.start_trace(series.clone());
-        Some(task)
+        Ok(task)
     }
 }
 

@@ -20,6 +20,9 @@ pub(super) const TOO_SLOW: &str = "the replay timed out; specify more tags, or u
 pub(super) const CATCHING_UP: &str =
     "The task is catching up on earlier points, and will evaluate new ones afterwards.";
 
+pub(super) const ONLY_DEADMAN: &str =
+    "A series that has stopped reporting can only trigger a deadman alert.";
+
 const NO_DATA: &str = "No data: ";
 
 /// The values of each tag among some series.

@@ -71,12 +71,6 @@ impl SeriesState {
             .flat_map(|(node, groups)| groups.iter().map(|(tags, state)| (*node, tags, state)))
     }
 
-    /// Records when a `query` node ran, which a replayed one does not know.
-    pub fn note_query(&mut self, node: usize, at: Time) {
-        let state = GroupState::Query { last: Some(at), next: None };
-        self.groups.insert(node, vec![(Tags::empty(), state)]);
-    }
-
     pub fn add(&mut self, node: usize, tags: Tags, state: GroupState) {
         self.groups.entry(node).or_default().push((tags, state));
     }

@@ -46,7 +46,6 @@ fn evidence(incident: &IncidentAt) -> Evidence<'_> {
     Evidence {
         incident,
         values: "v=99",
-        may_lack_rows: false,
         silences: &[],
         acknowledgements: &[],
         edits: &[],
@@ -86,12 +85,34 @@ fn the_data_shows_a_spike_or_lasting_trouble_or_nothing() {
         ("", None, 20, no_match),
     ];
     for (drawing, delay, rise, expected) in cases {
-        let incident = incident(&[(rise, Critical)]);
+        let incident = incident(&[(rise, Critical), (NOW, Ok)]);
         let course = course(drawing, delay);
         let evidence = Evidence { course: Result::Ok(&course), ..evidence(&incident) };
         assert_eq!(answer(&evidence), expected, "{drawing}");
     }
     assert_eq!(answer(&evidence(&incident(&[(20, Critical)]))), UNKNOWN);
+}
+
+#[test]
+fn an_alert_that_has_lasted_is_no_spike() {
+    // A window gives one zero and then sleeps, and a host that is down has no results.
+    let mut slept = course(".C.", None);
+    slept.moments[2].at = second(1_800);
+    let recovered = incident(&[(10, Critical), (1_800, Ok)]);
+    let said = answer(&Evidence { course: Result::Ok(&slept), ..evidence(&recovered) });
+    assert!(said.starts_with("v > 90 was true from 00:10 until 30:00"), "{said}");
+
+    // The running task hasn't had the good value that InfluxDB has by now.
+    let firing = incident(&[(10, Critical)]);
+    let said = answer(&Evidence { course: Result::Ok(&course(".C.", None)), ..evidence(&firing) });
+    assert!(said.starts_with("v > 90 was true from 00:10"), "{said}");
+
+    let mut hourly = course(".C.", None);
+    for (hour, moment) in (-1..).zip(&mut hourly.moments) {
+        moment.at = second(10 + 3_600 * hour);
+    }
+    let said = answer(&Evidence { course: Result::Ok(&hourly), ..evidence(&recovered) });
+    assert!(said.starts_with("It was a spike"), "{said}");
 }
 
 #[test]

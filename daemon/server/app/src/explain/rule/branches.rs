@@ -26,7 +26,7 @@ impl<'a> Walk<'a, '_> {
         let is_foreign = |node: &PathNode| match (&self.sample.data, &node.source) {
             (Data::Points(_), Some(source)) => !self.sample.is_from(source),
             (Data::Rows(rows), _) => {
-                needs_all_inputs && node.kind == "query" && node.id != rows.node
+                needs_all_inputs && node.kind == "query" && node.id != rows.run.node
             }
             _ => false,
         };
@@ -68,8 +68,8 @@ impl<'a> Walk<'a, '_> {
     fn lag(&self, node: &'a PathNode) -> Option<Duration> {
         let mut ancestors = std::iter::successors(Some(node), |node| self.parents(node).next());
         let query = ancestors.find(|node| node.kind == "query")?;
-        let rows = self.sources.rows.iter().rfind(|rows| rows.node == query.id)?;
-        Some(rows.at.since(self.output_time(node)?))
+        let rows = self.sources.rows.iter().rfind(|rows| rows.run.node == query.id)?;
+        Some(rows.run.at.since(self.output_time(node)?))
     }
 }
 

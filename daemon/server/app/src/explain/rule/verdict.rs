@@ -6,6 +6,7 @@ use engine::{ActiveAlert, AlertPath, Defect, DropReason, GroupState, SeriesKey, 
 use model::Duration;
 
 use super::Walk;
+use crate::explain::sample::Data;
 use crate::explain::words::{self, age, count, length, sentence, time};
 
 /// The longest time that a point is under way. If it is repeated later, that is not a retry: the
@@ -96,10 +97,12 @@ impl Walk<'_, '_> {
     /// it reached its level.
     fn since(&self, ActiveAlert { alert, .. }: &ActiveAlert) -> String {
         let level = alert.level;
-        let began = time(alert.since);
+        let raised = self.sources.raised;
+        let began = time(raised.map_or(alert.since, |raised| raised.first));
         let mut published = self.sources.published.iter();
         let own = published.find(|other| other.key() == alert.key() && other.level == level);
-        match own.map(|own| time(own.level_since)) {
+        let reached = raised.map(|raised| raised.level).or(own.map(|own| own.level_since));
+        match reached.map(time) {
             Some(reached) if reached > began => {
                 format!("{level} since {reached}, in an incident that began at {began}")
             }
@@ -248,8 +251,18 @@ impl Walk<'_, '_> {
     }
 
     fn judged(&self) -> Verdict {
-        let last = self.sample.time().filter(|_| !self.facts.has_older_values);
-        let last = last.map_or_default(|time| format!(" (last point: {})", age(time, self.now)));
+        let last = match (&self.sample.data, self.sample.time()) {
+            _ if self.facts.has_older_values => String::new(),
+            (Data::Rows(rows), _) if rows.own_time().is_none() => {
+                format!(
+                    " (last result: for the range that ended {})",
+                    age(rows.run.range.end, self.now)
+                )
+            }
+            (_, time) => {
+                time.map_or_default(|time| format!(" (last point: {})", age(time, self.now)))
+            }
+        };
         match &self.facts.condition {
             None | Some((Some(false), _)) if let Some(reset) = self.facts.reset => {
                 too_short(self.path, reset)
