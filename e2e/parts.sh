@@ -37,9 +37,9 @@ count() { grep -c "^$1" "$logs/results"; }
 
 # step COMMAND…: runs the command, and records its result and time.
 step() {
-    local began=$SECONDS result=ok
+    local began=$SECONDS result=ok TIMEFORMAT='-- CPU: %0U s in programs, %0S s in the kernel'
     printf '\n== %s\n' "$*"
-    "$@" || result=FAILED
+    time "$@" || result=FAILED
     echo "-- $result, $((SECONDS - began)) s"
     record $result $((SECONDS - began)) "$*"
 }
@@ -71,7 +71,9 @@ run_parts() {
     wait
     find "$logs" -name 'output.*' -exec cat {} +
     echo
-    cat "$logs/results"
+    # Failures come last, where a shortened log still has them.
+    grep -v ^FAILED "$logs/results"
+    grep ^FAILED "$logs/results"
     echo "$(count ok) passed, $(count FAILED) failed, $(count skipped) skipped, in $SECONDS s"
     [ "$(count FAILED)" = 0 ]
 }

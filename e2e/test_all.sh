@@ -58,11 +58,11 @@ gaps_and_polling() {
     step "$@" --members 2 --rest 10 --setup polling --faults rolling-restart
 }
 
-# The parts would download these themselves, while nothing else runs.
+# The parts would download these themselves, while nothing else runs. They still do if this fails.
 downloads() {
     local name
     for name in agents checkers ruff mypy browser containers; do
-        step e2e/install/python_tools.sh $name
+        e2e/install/python_tools.sh $name
     done
 }
 
