@@ -20,7 +20,7 @@ use serde::{Deserialize, Serialize};
 
 use self::group_admission::Activity;
 pub(crate) use self::order_stages::Marks;
-pub(crate) use self::silence::Deferred;
+pub(crate) use self::silence::{Deferred, Distortion};
 use crate::effect::{Answer, Effect, Token};
 use crate::forgotten::ForgottenByTask;
 use crate::frontier::Frontier;
@@ -154,7 +154,8 @@ pub(crate) struct Context {
     /// Set if only some nodes get the current message.
     limited: Option<Limited>,
     /// Set during [`Out::unconfirmed`].
-    deferred: Option<Vec<Deferred>>,
+    distortion: Option<Distortion>,
+    deferred: Vec<Deferred>,
     /// The input on which the current message arrives.
     input: usize,
     /// The empty string, as the database of computed points. Each task has its own, so that threads

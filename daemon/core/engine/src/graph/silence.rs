@@ -15,6 +15,17 @@ pub(crate) struct Deferred {
     message: Message,
 }
 
+/// How the lack of some points may have changed a result.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Distortion {
+    /// It's a total, so it may be too low.
+    Low,
+    /// The same after an outage, which concerns a rule without groups too.
+    Outage,
+    /// It's an average, so it may be too low or too high.
+    Any,
+}
+
 impl Graph {
     /// The wall-clock time at which the frontier reaches the first timer of a group.
     pub(crate) fn next_timer(&self) -> Option<Timer> {
@@ -137,28 +148,27 @@ impl Out<'_> {
         self.context.limited == Some(Limited::Silence { has_others: false })
     }
 
-    /// Emits a result to all nodes. If it `may_be_low` because its host has stopped reporting, an
-    /// alert hands it back instead of changing its level.
+    /// Emits a result to all nodes. An alert hands it back instead of changing its level, if that may
+    /// be due to the `distortion`.
     pub(crate) fn unconfirmed(
         &mut self,
-        may_be_low: bool,
+        distortion: Option<Distortion>,
         emit: impl FnOnce(&mut Self),
     ) -> Vec<Deferred> {
-        self.context.deferred = may_be_low.then(Vec::new);
+        self.context.distortion = distortion;
         emit(self);
-        self.context.deferred.take().unwrap_or_default()
+        self.context.distortion = None;
+        std::mem::take(&mut self.context.deferred)
     }
 
-    /// True if the current message comes from [`Out::unconfirmed`].
-    pub(crate) fn is_unconfirmed(&self) -> bool {
-        self.context.deferred.is_some()
+    /// `None` unless the current message comes from [`Out::unconfirmed`].
+    pub(crate) fn distortion(&self) -> Option<Distortion> {
+        self.context.distortion
     }
 
     /// Hands an unconfirmed message back.
     pub(crate) fn defer(&mut self, message: Message) {
-        if let Some(deferred) = &mut self.context.deferred {
-            deferred.push(Deferred { node: self.info.id, message });
-        }
+        self.context.deferred.push(Deferred { node: self.info.id, message });
     }
 
     /// Gives alerts the messages that they have handed back.

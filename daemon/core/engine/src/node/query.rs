@@ -14,6 +14,7 @@ mod read_only;
 mod schedule;
 mod select;
 mod statement;
+mod summary;
 
 use model::{Batch, Duration, Str, Tags, Time};
 use tick::{ArgType, Signature, Value};
@@ -155,9 +156,9 @@ impl NodeDefinition for QueryDefinition {
         }
         let readers = start.plan.silence_readers(start.name);
         let readers = readers.filter(|_| start.settings.lateness.0 > 0);
-        let totals = statement.totals(start.plan.totals_after(start.name));
+        let summary = statement.summary(start.plan.aggregates_after(start.name));
         Ok(Box::new(QueryNode {
-            empty: EmptyGroups::new(totals.zip(readers)),
+            empty: EmptyGroups::new(summary.zip(readers)),
             joins: start.plan.joins_after(start.name),
             statement,
             schedule,
@@ -280,8 +281,8 @@ impl QueryNode {
         out.ok(filled);
         out.set_scheduled(tick);
         for batch in &batches[..found] {
-            let may_be_low = self.empty.is_active() && out.acts_on_silence();
-            let deferred = out.unconfirmed(may_be_low, |out| self.emit(batch, out));
+            let distortion = self.empty.distortion(&batch.group, tick, &self.statement, out);
+            let deferred = out.unconfirmed(distortion, |out| self.emit(batch, out));
             self.empty.add_found(tick, batch, deferred, out);
         }
         batches[found..].iter().for_each(|batch| out.filled(batch));

@@ -31,7 +31,7 @@ use super::{
 };
 use crate::ClockStep;
 use crate::column::Reading;
-use crate::graph::{Filling, Out};
+use crate::graph::{Distortion, Filling, Out};
 use crate::group::Groups;
 use crate::last_seen::SeriesKey;
 use crate::message::{GroupedPoint, PointView};
@@ -145,8 +145,7 @@ impl Window {
                 has_run,
                 silence: start.plan.window_silence(start.name).filter(|_| has_lateness),
                 follows_clocks: has_lateness && !start.plan.regroups_after(start.name),
-                first_lateness: (has_lateness && start.plan.judges_low_totals(start.name))
-                    .then(|| start.lateness()),
+                has_low_totals: has_lateness && start.plan.judges_low_totals(start.name),
                 ..TimeWindow::default()
             }));
         }
@@ -220,8 +219,8 @@ struct TimeWindow<H> {
     /// combines groups.
     follows_clocks: bool,
     clocks: Clocks,
-    /// The lateness, if an alert needs to know the [`FirstPeriod`].
-    first_lateness: Option<Duration>,
+    /// An alert needs to know the [`FirstPeriod`].
+    has_low_totals: bool,
     first_period: FirstPeriod,
 }
 
@@ -291,12 +290,8 @@ impl<H: Held> TimeWindow<H> {
             self.late.remove(group);
             *buffer = empty();
         }
-        // A window that has filled in an earlier release has no first period.
-        if is_new
-            && let Some(lateness) = self.first_lateness
-            && (self.first_period.has_begun() || !self.is_full)
-        {
-            self.first_period.add(group, time, out.now(), window.period, lateness);
+        if is_new && self.has_low_totals {
+            self.first_period.add(group, time);
         }
         let Buffer { name, next, points } = buffer;
         let mut add = |points: &mut H| {
@@ -353,7 +348,7 @@ impl<H: Held> TimeWindow<H> {
             let may_be_low = has_readers
                 && grouped.is_some_and(|next| silence::was_down(next, points, start..tmax, out));
             // What the alerts hand back is never confirmed, so their levels stay.
-            out.unconfirmed(may_be_low, |out| {
+            out.unconfirmed(may_be_low.then_some(Distortion::Low), |out| {
                 points.emit(Emission { name, group, tmax, filling, is_last }, readings, out);
             });
         };

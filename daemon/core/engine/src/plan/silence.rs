@@ -227,16 +227,16 @@ impl Plan {
         None
     }
 
-    /// The labels of the nodes that count or sum the rows of this query for an alert.
-    pub(crate) fn totals_after(&self, name: &str) -> impl Iterator<Item = &'static str> {
-        let is_total = move |node: &&PlannedNode| {
+    /// The labels of the nodes that aggregate the rows of this query for an alert.
+    pub(crate) fn aggregates_after(&self, name: &str) -> impl Iterator<Item = &'static str> {
+        let is_aggregate = move |node: &&PlannedNode| {
             let mut chain = std::iter::once(*node).chain(self.chain_before(node));
             let source = chain.find(|before| !self.passes_silence(before));
-            matches!(node.kind.label, "count" | "sum")
+            node.get::<InfluxQl>().is_some()
                 && source.is_some_and(|source| *source.name == *name)
                 && self.silence_readers(&node.name).is_some()
         };
-        self.nodes.iter().filter(is_total).map(|node| node.kind.label)
+        self.nodes.iter().filter(is_aggregate).map(|node| node.kind.label)
     }
 
     pub(crate) fn window_silence(&self, name: &str) -> Option<WindowSilence> {
@@ -280,13 +280,16 @@ impl Plan {
     }
 
     /// The tags of the groups in which a window counts matching points. A health check that has its
-    /// result in a tag goes on in another series of its group when it stops failing.
+    /// result in a tag goes on in another series of its group when it stops failing. Without groups,
+    /// that series may be another host's. It can't end an alert then, but shows that a count is low.
     fn counted_grouping(&self, node: &PlannedNode) -> Option<Vec<Str>> {
         let counts = self.closes_without_points(node) && self.counts_matches(node, &["count"]);
         if !counts && !self.rolls_over_matches(node, &[Reduction::Count]) {
             return None;
         }
-        self.group_tags(node).filter(|tags| !tags.is_empty())
+        let fires_if_low =
+            || self.silence_readers(&node.name).is_some_and(|all| all.has_lower_limit);
+        self.group_tags(node).filter(|tags| !tags.is_empty() || fires_if_low())
     }
 
     /// The tags by which the input of a node is grouped. `None` for `*`.

@@ -45,7 +45,7 @@ versioned! {
     KnownSources: "sources", [format_20::read_absent];
     Watches: "window-watches", [format_20::read_absent];
     Clocks: "window-clocks", [format_20::read_absent];
-    FirstPeriod: "first-period", [format_20::read_absent];
+    FirstPeriod: "first-period", [format_20::read_absent, format_21::read_first_period];
     Repeats: "repeats", [format_20::read_absent, format_21::read_repeats];
     Reports: "reports", [format_21::read_reports];
     SharedRepeats: "shared-repeats", [format_20::read_absent, format_21::read_shared_repeats];

@@ -66,13 +66,14 @@ fn a_host_with_a_wrong_clock_waits_for_its_own_window() {
 }
 
 #[test]
-fn a_group_that_appears_after_the_first_period_waits_only_if_it_is_sampled() {
+fn a_group_that_appears_after_the_first_period_waits_too() {
     let hosts = steady("a=1", 0..130, 0) + &steady("b=1", 100..130, 0);
     assert_eq!(play(&fewer_than(6), &hosts), "");
 
     let lines = [100, 101, 109, 110, 119, 120].map(|second| format!("{second}: b=1@{second};"));
     let with_log = steady("a=1", 0..100, 0) + &lines.concat();
-    assert_eq!(play(&fewer_than(6), &with_log), "5@120 6@140+30");
+    assert_eq!(play(&fewer_than(6), &with_log), "");
+    assert_eq!(play(&fewer_than(6), &(with_log + "170: b=1@170;")), "2@180+30");
 }
 
 #[test]

@@ -103,7 +103,7 @@ impl Site {
         self.sent.extend(levels);
     }
 
-    /// Knows the samples of each host and their count, and the last points of each series.
+    /// Knows the samples of each host, their count and mean, and the last points of each series.
     fn answer(&self, statement: &str) -> Vec<Series> {
         let times: Vec<Time> = statement.split('\'').filter_map(|text| text.parse().ok()).collect();
         let is_count = statement.contains("count(");
@@ -113,27 +113,29 @@ impl Site {
             .split_once("LIMIT ")
             .and_then(|(_, rest)| rest.split(|c: char| !c.is_ascii_digit()).next()?.parse().ok());
         let limit = limit.unwrap_or(usize::MAX);
-        let mut rows = BTreeMap::<_, Vec<Time>>::new();
+        let is_mean = statement.contains("mean(v) AS n");
+        let mut rows = BTreeMap::<_, Vec<&Sample>>::new();
         for sample in self.stored.iter().filter(|sample| sample.is_bad() || !is_filtered) {
             if (times[0]..times[1]).contains(&at(sample.time)) {
                 let result = if statement.contains("SELECT *") { sample.result } else { "" };
-                rows.entry((sample.host, result)).or_default().push(at(sample.time));
+                let host = if statement.contains("GROUP BY") { sample.host } else { "" };
+                rows.entry((host, result)).or_default().push(sample);
             }
         }
-        let series = |((host, result), found): ((&str, &str), Vec<Time>)| {
+        let series = |((host, result), found): ((&str, &str), Vec<&Sample>)| {
             let tags = [("host", host), ("result", result)].into_iter();
             let tags = tags.filter(|(_, value)| !value.is_empty());
             let tags: Tags = tags.map(|(key, value)| (key.into(), value.into())).collect();
-            let count = ("n".into(), Value::Float(found.len() as f64));
+            let (count, sum) = (found.len() as f64, found.iter().map(|s| s.value).sum::<i64>());
+            let n = ("n".into(), Value::Float(if is_mean { sum as f64 / count } else { count }));
             let message =
                 (result == ERROR).then(|| ("message".into(), Value::Str("failed".into())));
-            let fields = || message.iter().chain([&count]).cloned().collect();
-            let row =
-                |time: &Time| BatchPoint { fields: fields(), tags: tags.clone(), time: *time };
-            let points = if is_count {
-                vec![row(&times[0])]
+            let fields = || message.iter().chain([&n]).cloned().collect();
+            let row = |time| BatchPoint { fields: fields(), tags: tags.clone(), time };
+            let points = if is_count || is_mean {
+                vec![row(times[0])]
             } else {
-                found.iter().rev().take(limit).map(row).collect()
+                found.iter().rev().take(limit).map(|sample| row(at(sample.time))).collect()
             };
             Series { name: name.into(), tags: tags.clone(), points }
         };
@@ -191,12 +193,18 @@ fn point(time: i64, arrival: i64, value: i64) -> Sample {
 fn a_sensor_with_several_healthy_states_is_no_log() {
     let states = [(0, 1), (420, 2), (1_140, 1), (1_380, 2), (1_500, 3), (2_400, 9)];
     let samples = states.map(|(time, state)| point(time, time + 1, state));
-    for (condition, expected) in [("== 9", 1), ("> 5", 0)] {
+    for (state, condition, expected) in [
+        ("'s'", r#""v" == 9"#, 1),
+        ("'s'", r#""v" > 5"#, 0),
+        ("'state_'", r#""text" =~ /9|8/"#, 1),
+        ("'GET /'", r#""text" =~ /9|8/"#, 0),
+    ] {
         let script = format!(
-            r#"stream|from().groupBy('host')|alert().crit(lambda: "v" {condition}).for(5m).topic('t')"#
+            r#"stream|from().groupBy('host')|eval(lambda: {state} + string("v")).as('text').keep()
+               |alert().crit(lambda: {condition}).for(5m).topic('t')"#
         );
         let Site { sent, .. } = Site::start(&script, &ordered_settings()).play(&samples, true);
-        assert_eq!(sent.len(), expected, "{condition}: {sent:?}");
+        assert_eq!(sent.len(), expected, "{state} {condition}: {sent:?}");
     }
 }
 

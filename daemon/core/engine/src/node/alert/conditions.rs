@@ -27,7 +27,7 @@ pub(super) struct Conditions {
     has_counters: bool,
     /// The levels that a window can't raise until it's full: see [`crate::Plan::levels_at_zero`].
     levels_at_zero: [bool; 3],
-    /// The names that the conditions read, if they only test them for equality.
+    /// The names that the conditions read, if they only test them for equality or a pattern.
     state_names: Vec<Str>,
 }
 
@@ -66,9 +66,9 @@ impl ConditionState {
 }
 
 fn tests_only_equality(condition: &Expr) -> bool {
-    use BinaryOp::{And, Equal, NotEqual, Or};
+    use BinaryOp::{And, Equal, Match, NotEqual, NotMatch, Or};
     condition.walk().all(|part| match &part.kind {
-        ExprKind::Binary { op, .. } => matches!(op, And | Or | Equal | NotEqual),
+        ExprKind::Binary { op, .. } => matches!(op, And | Or | Equal | NotEqual | Match | NotMatch),
         kind => !matches!(kind, ExprKind::Call(_)),
     })
 }
@@ -106,10 +106,12 @@ impl Conditions {
     }
 
     /// A hash of the point's values, if the conditions take them for states such as `idle` and
-    /// `fault`. It's zero for measurements, which differ all the time in a log, too.
+    /// `fault`. It's zero for measurements, sentences and paths, which differ all the time in a log,
+    /// too.
     pub(super) fn state_of(&self, point: PointView<'_>) -> u16 {
         let values = self.state_names.iter().filter_map(|name| point.fields.get(name));
         let hash = values.fold(0, |seed, value| match value {
+            Value::Str(text) if text.contains('/') || text.matches(' ').count() > 1 => seed,
             Value::Str(text) => xxh3_64_with_seed(text.as_bytes(), seed),
             Value::Bool(flag) => xxh3_64_with_seed(&[u8::from(*flag)], seed),
             number => xxh3_64_with_seed(&number.as_float().unwrap_or(0.0).to_le_bytes(), seed),

@@ -1,17 +1,20 @@
 //! Decides what it means that a query finds fewer points for a group, or none, if the query itself or
-//! a later node counts or sums them.
+//! a later node counts, sums or averages them.
 //!
 //! A group has no rows if its log is silent, or if none of its points matches, and then it gets a
-//! zero. But it also has none if its host is down, and a lower result if the host went down within
+//! zero. But it also has none if its host is down, and a distorted result if the host went down within
 //! the range. Its alert must then stay as it is. The results don't tell these apart. So if a zero or
 //! a result could change an alert, the node first asks for the last points of the group's series.
+//!
+//! An InfluxDB outage lowers totals too, unless the writers buffer their points. So if the range has
+//! had one, the node begins by asking for any point of that time.
 
 use model::{Batch, Duration, Fields, Group, Str, Tags, Time, Value};
 
-use super::select::Totals;
 use super::statement::{MAX_GROUPS, Statement};
+use super::summary::Summary;
 use crate::effect::{Answer, NodeRequest, Query};
-use crate::graph::{Deferred, Out, Sending};
+use crate::graph::{Deferred, Distortion, Out, Sending};
 use crate::group::Groups;
 use crate::last_seen::SeriesKey;
 use crate::plan::SilenceReaders;
@@ -78,8 +81,15 @@ codec!(
 impl Counted {
     /// True if the group's host has stopped reporting before the end of a range. `latest` is the
     /// series of the group that has reported last.
-    fn is_down(&mut self, latest: Option<&LastReport<'_>>, range: (Time, Time)) -> bool {
-        let time = latest.filter(|last| last.misses_end_of(range)).map(|last| last.time);
+    fn is_down(
+        &mut self,
+        latest: Option<&LastReport<'_>>,
+        range: (Time, Time),
+        summary: Summary,
+    ) -> bool {
+        let has_stopped =
+            |last: &&LastReport<'_>| last.misses_end_of(range, summary.missing_divisor());
+        let time = latest.filter(has_stopped).map(|last| last.time);
         // A host whose points are always late misses the end of every range, but it moves on.
         let has_moved_on = self.stop.time.is_some() && self.stop.time < time;
         self.stop = Stop { time };
@@ -94,29 +104,53 @@ struct Suspect {
     deferred: Vec<Deferred>,
 }
 
-/// An open query for the last points of the first [`MAX_ASKED`] suspects.
+/// An open query for the last points of the first [`MAX_ASKED`] suspects, or of an outage.
 #[derive(Clone, Copy)]
 struct Question {
     /// The scheduled time of the query whose result is in doubt.
     tick: Time,
     sending: Sending,
+    is_about_outage: bool,
 }
 
 pub(super) struct EmptyGroups {
     /// `None` if the node takes all results as they are.
-    rule: Option<(Totals, SilenceReaders)>,
+    rule: Option<(Summary, SilenceReaders)>,
     pub(super) counted: CountedGroups,
     suspects: Vec<Suspect>,
     question: Option<Question>,
 }
 
 impl EmptyGroups {
-    pub(super) fn new(rule: Option<(Totals, SilenceReaders)>) -> Self {
+    pub(super) fn new(rule: Option<(Summary, SilenceReaders)>) -> Self {
         Self { rule, counted: CountedGroups::default(), suspects: Vec::new(), question: None }
     }
 
-    pub(super) fn is_active(&self) -> bool {
-        self.rule.is_some()
+    /// Returns `None` if the group's rows in the query at `tick` count as they are. Without groups,
+    /// the end of one host hardly shows in an average.
+    pub(super) fn distortion(
+        &self,
+        group: &Group,
+        tick: Time,
+        statement: &Statement,
+        out: &Out<'_>,
+    ) -> Option<Distortion> {
+        let (summary, _) = self.rule.filter(|_| out.acts_on_silence())?;
+        if self.outage_within(statement.range(tick), out).is_some() {
+            return Some(Distortion::Outage);
+        }
+        (summary.has_zero() || !group.tags().is_empty()).then(|| summary.distortion())
+    }
+
+    /// The first half of an outage that may have lowered the totals of a range. InfluxDB may be back
+    /// before the member notices, so the points of the second half prove nothing.
+    fn outage_within(&self, (start, end): (Time, Time), out: &Out<'_>) -> Option<(Time, Time)> {
+        let (summary, _) = self.rule.filter(|(summary, _)| *summary != Summary::Average)?;
+        let outage = out.outage(start).filter(|outage| outage.has_stopped_writers(out.now()))?;
+        let (since, until) = (outage.reached_elsewhere, outage.resumed.or(outage.end)?);
+        let missing = end.min(until).since(start.max(since));
+        (missing.0 > end.since(start).0 / summary.missing_divisor())
+            .then(|| (since, since.plus(Duration(until.since(since).0 / 2))))
     }
 
     /// True if the node's open request is one for [`Self::handle_answer`].
@@ -132,8 +166,12 @@ impl EmptyGroups {
         deferred: Vec<Deferred>,
         out: &mut Out<'_>,
     ) {
-        let Some(row) = batch.points.last().filter(|_| self.is_active()) else { return };
+        let Some((row, (summary, _))) = batch.points.last().zip(self.rule) else { return };
         let groups = &mut self.counted.groups;
+        if deferred.is_empty() && !summary.has_zero() {
+            groups.remove(&batch.group);
+            return;
+        }
         if groups.len() >= MAX_GROUPS && groups.get(&batch.group).is_none() {
             return out.confirm(&deferred);
         }
@@ -159,11 +197,19 @@ impl EmptyGroups {
 
     /// Call this once all rows of the query at `tick` have been added.
     pub(super) fn handle_result(&mut self, tick: Time, statement: &Statement, out: &mut Out<'_>) {
-        let Some((_, readers)) = self.rule else { return };
+        let Some(rule) = self.rule else { return };
         if out.acts_on_silence() {
-            self.add_missing(tick, readers, statement, out);
+            self.add_missing(tick, rule, statement, out);
         }
-        self.ask(Question { tick, sending: out.sending() }, statement, out);
+        let question = Question { tick, sending: out.sending(), is_about_outage: false };
+        match self.outage_within(statement.range(tick), out) {
+            Some((since, until)) if !self.suspects.is_empty() => {
+                self.question = Some(Question { is_about_outage: true, ..question });
+                let condition = format!("time >= '{since}' AND time < '{until}'");
+                out.request(NodeRequest::Query(Box::new(statement.last_points(&condition, 1))));
+            }
+            _ => self.ask(question, statement, out),
+        }
     }
 
     /// Handles the groups without rows. Those beyond [`MAX_ASKED`] have their turn after the next
@@ -171,7 +217,7 @@ impl EmptyGroups {
     fn add_missing(
         &mut self,
         tick: Time,
-        readers: SilenceReaders,
+        (summary, readers): (Summary, SilenceReaders),
         statement: &Statement,
         out: &mut Out<'_>,
     ) {
@@ -181,10 +227,10 @@ impl EmptyGroups {
         let limit = self.suspects.len() + MAX_ASKED;
         for (group, Counted { found, asked, zero_since, .. }) in missing {
             let may_fire = readers.has_lower_limit && group.tags().is_empty();
+            let needs_zero = summary.has_zero() && (may_fire || out.has_active_alert(&group));
             if zero_since.is_some() {
                 self.emit_zero(&group, tick, statement, out);
-            } else if !(may_fire || out.has_active_alert(&group)) || tick.since(found) > REMEMBERED
-            {
+            } else if !needs_zero || tick.since(found) > REMEMBERED {
                 self.counted.groups.remove(&group);
             } else if self.suspects.len() < limit && tick.since(asked) >= asked.since(found) {
                 // The longer a host is away, the less often the node asks.
@@ -226,6 +272,13 @@ impl EmptyGroups {
             Answer::Http { .. } | Answer::Replicas(_) => return self.give_up(out),
         };
 
+        if question.is_about_outage {
+            if series.is_empty() {
+                self.suspects.clear();
+            }
+            return self.ask(Question { is_about_outage: false, ..question }, statement, out);
+        }
+
         let described = describe(&series, statement.range(question.tick));
         let asked: Vec<_> = self.suspects.drain(..MAX_ASKED.min(self.suspects.len())).collect();
         out.set_scheduled(question.tick);
@@ -239,7 +292,7 @@ impl EmptyGroups {
 
     /// Lets the rows count as they are, because the open question gets no answer.
     pub(super) fn give_up(&mut self, out: &mut Out<'_>) {
-        let Some(Question { tick, sending }) = self.question.take() else { return };
+        let Some(Question { tick, sending, .. }) = self.question.take() else { return };
         out.set_scheduled(tick);
         for Suspect { deferred, .. } in self.suspects.drain(..) {
             out.with_sending(sending, |out| out.confirm(&deferred));
@@ -254,18 +307,24 @@ impl EmptyGroups {
         statement: &Statement,
         out: &mut Out<'_>,
     ) {
-        let Some(counted) = self.counted.groups.get_mut(group) else { return };
+        let Some((counted, (summary, _))) = self.counted.groups.get_mut(group).zip(self.rule)
+        else {
+            return;
+        };
         let (start, end) = statement.range(counted.found);
         let is_own = |last: &&LastReport<'_>| {
             last.time >= start && last.series.name == counted.name && last.has_tags(group.tags())
         };
         let own: Vec<_> = described.iter().filter(is_own).collect();
         let latest = own.iter().copied().max_by_key(|last| last.time);
-        if counted.is_down(latest, statement.range(tick)) {
+        if counted.is_down(latest, statement.range(tick), summary) {
             return;
         }
         if !deferred.is_empty() {
-            if own.is_empty() || !own.iter().all(|last| last.was_down) {
+            if summary == Summary::Average
+                || own.is_empty()
+                || !own.iter().all(|last| last.was_down)
+            {
                 out.confirm(deferred);
             }
             return;
@@ -273,7 +332,7 @@ impl EmptyGroups {
 
         let has_stopped = own.iter().any(|last| last.is_sampled && last.time < end);
         // A health check with its result in a tag goes on in another series.
-        let goes_on = matches!(self.rule, Some((Totals::OnlyCounts, _)))
+        let goes_on = summary == Summary::OnlyCounts
             && !group.tags().is_empty()
             && own.iter().any(|last| last.time >= end);
         if !own.is_empty() && (goes_on || !has_stopped) {
@@ -339,7 +398,7 @@ pub(super) fn absence(all: &[Series], group: &Tags, range: (Time, Time)) -> Opti
     let mut own = describe(all, range);
     own.retain(|last| last.has_tags(group));
     let latest = own.iter().max_by_key(|last| last.time)?;
-    if latest.misses_end_of(range) {
+    if latest.misses_end_of(range, MISSING_DIVISOR) {
         let step = latest.next.since(latest.time);
         let is_overdue = end.since(latest.time).0 > step.0.saturating_mul(MISSED_REPORTS);
         return Some(Absence::Stopped { last: latest.time, is_overdue });
@@ -364,9 +423,10 @@ impl LastReport<'_> {
         tags.iter().all(|(key, value)| own(key) == &**value)
     }
 
-    /// True if the series is sampled, and has stopped reporting before the end of a range.
-    fn misses_end_of(&self, (start, end): (Time, Time)) -> bool {
-        self.is_sampled && end.since(self.next) > Duration(end.since(start).0 / MISSING_DIVISOR)
+    /// True if the series is sampled, and has stopped reporting before the end of a range, by more
+    /// than its length divided by `divisor`.
+    fn misses_end_of(&self, (start, end): (Time, Time), divisor: i64) -> bool {
+        self.is_sampled && end.since(self.next) > Duration(end.since(start).0 / divisor)
     }
 }
 

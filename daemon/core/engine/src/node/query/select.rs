@@ -4,6 +4,8 @@
 //! InfluxDB may parse the text differently, for example at the start of a regular expression, so
 //! security must not depend on this parser. It depends on [`super::read_only`].
 
+use super::summary::Summary;
+
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Select {
     /// The whole statement, without comments and the final `;`.
@@ -13,8 +15,8 @@ pub(super) struct Select {
     /// The text after `FROM`.
     pub(super) measurements: String,
     pub(super) has_subquery: bool,
-    /// `None` unless the statement only counts or sums the points of its measurements.
-    pub(super) totals: Option<Totals>,
+    /// `None` unless the statement counts, sums or averages the points of its measurements.
+    pub(super) summary: Option<Summary>,
     /// The text after `WHERE`; may be empty.
     condition: String,
     /// `fill(…)`; may be empty.
@@ -23,23 +25,6 @@ pub(super) struct Select {
     tail: String,
     /// Database and retention policy of each measurement; empty if the statement omits them.
     pub(super) sources: Vec<(String, String)>,
-}
-
-/// The functions of a statement that is zero for a range without points.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Totals {
-    OnlyCounts,
-    WithSums,
-}
-
-impl Totals {
-    pub(super) fn of_function(name: &str) -> Option<Self> {
-        match &*name.to_ascii_lowercase() {
-            "count" => Some(Self::OnlyCounts),
-            "sum" => Some(Self::WithSums),
-            _ => None,
-        }
-    }
 }
 
 /// The maximum nesting of parentheses. Subqueries are parsed recursively.
@@ -131,7 +116,7 @@ impl Select {
             head: text[tokens[0].start..head_end].trim().to_owned(),
             measurements: cut("FROM", 1).to_owned(),
             has_subquery,
-            totals: totals(text, tokens.get(1..clauses[from].1).unwrap_or_default())
+            summary: summary(text, tokens.get(1..clauses[from].1).unwrap_or_default())
                 .filter(|_| !has_subquery),
             condition: cut("WHERE", 1).to_owned(),
             fill: cut("FILL", 0).to_owned(),
@@ -176,7 +161,7 @@ fn clauses(text: &str, tokens: &[Token]) -> Result<Vec<(&'static str, usize)>, S
 }
 
 /// Judges the columns between `SELECT` and `FROM`.
-fn totals(text: &str, columns: &[Token]) -> Option<Totals> {
+fn summary(text: &str, columns: &[Token]) -> Option<Summary> {
     let is_word = |token: &Token, name: &str| word(text, token).eq_ignore_ascii_case(name);
     let of_column = |column: &[Token]| {
         let call = match column {
@@ -187,10 +172,10 @@ fn totals(text: &str, columns: &[Token]) -> Option<Totals> {
         let closes = |token: &&Token| token.kind == TokenKind::Symbol(')');
         let has_rest = call.iter().skip_while(|token| !closes(token)).any(|token| !closes(&token));
         let function = call.first().filter(|_| call.len() > 1 && !has_rest)?;
-        Totals::of_function(word(text, function))
+        Some(word(text, function))
     };
     let all = columns.split(|token| token.kind == TokenKind::Symbol(',')).map(of_column);
-    all.collect::<Option<Vec<_>>>()?.into_iter().max()
+    Summary::of_columns(all.map(Option::unwrap_or_default))
 }
 
 /// Returns the databases and retention policies after `FROM`, including those of subqueries.
@@ -354,18 +339,20 @@ mod tests {
     }
 
     #[test]
-    fn only_plain_counts_and_sums_are_totals() {
+    fn only_plain_calls_give_a_summary() {
         for (select, expect) in [
-            ("count(v) FROM d.r.m", Some(Totals::OnlyCounts)),
-            ("COUNT(distinct(v)) AS n, count(*) FROM d.r.m", Some(Totals::OnlyCounts)),
-            ("count(v), sum(\"a b\") as \"s\" FROM d.r.m", Some(Totals::WithSums)),
-            ("count(v), mean(v) FROM d.r.m", None),
+            ("count(v) FROM d.r.m", Some(Summary::OnlyCounts)),
+            ("COUNT(distinct(v)) AS n, count(*) FROM d.r.m", Some(Summary::OnlyCounts)),
+            ("count(v), sum(\"a b\") as \"s\" FROM d.r.m", Some(Summary::WithSums)),
+            ("count(v), mean(v) FROM d.r.m", Some(Summary::Mixed)),
+            ("percentile(v, 95), max(v) FROM d.r.m", Some(Summary::Average)),
+            ("max(v) FROM d.r.m", None),
             ("sum(a) / sum(b) FROM d.r.m", None),
             ("count(v) + 1 FROM d.r.m", None),
             ("count FROM d.r.m", None),
             ("count(v) FROM (SELECT v FROM d.r.m)", None),
         ] {
-            assert_eq!(Select::parse(&format!("SELECT {select}")).expect(select).totals, expect);
+            assert_eq!(Select::parse(&format!("SELECT {select}")).expect(select).summary, expect);
         }
     }
 

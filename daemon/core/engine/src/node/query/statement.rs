@@ -7,7 +7,8 @@ use model::{Batch, BatchPoint, Dbrp, Dimensions, Duration, Fields, Group, Str, T
 use tick::Value;
 
 use super::QueryDefinition;
-use super::select::{Select, Totals};
+use super::select::Select;
+use super::summary::Summary;
 use crate::effect::Query;
 use crate::group::Groups;
 use crate::node::ensure;
@@ -223,18 +224,22 @@ impl Statement {
 
     /// The result of a group without points. It has no rows if later nodes compute the totals.
     pub(super) fn zeros(&self, name: &Str, group: &Group, zeros: &Fields, tick: Time) -> Batch {
-        if self.select.totals.is_some() {
+        if self.select.summary.is_some_and(Summary::has_zero) {
             return self.constant_batch(name, group, zeros, tick);
         }
         let tags = group.tags().clone();
         self.batch(Series { name: name.clone(), tags, points: Vec::new() }, tick)
     }
 
-    /// The functions that are zero for a range without points: those of the statement, or else the
-    /// `later` nodes. Returns `None` if there are none, and with a `fill` or a subquery.
-    pub(super) fn totals(&self, later: impl Iterator<Item = &'static str>) -> Option<Totals> {
-        let totals = self.select.totals.or_else(|| later.filter_map(Totals::of_function).max());
-        totals.filter(|_| self.fill.is_empty() && self.reads_points())
+    /// What the statement and the `later` nodes compute. Returns `None` with a `fill` or a subquery,
+    /// and for averages by time, each of which stands for its own interval.
+    pub(super) fn summary(&self, later: impl Iterator<Item = &'static str>) -> Option<Summary> {
+        let own = self.select.summary;
+        let all = own
+            .filter(|own| own.has_zero())
+            .or(later.map(Summary::of_function).fold(own, Ord::max));
+        all.filter(|summary| summary.has_zero() || self.interval.is_none())
+            .filter(|_| self.fill.is_empty() && self.reads_points())
     }
 
     /// The earliest time that a batch of the query at `tick` can have.

@@ -147,7 +147,10 @@ impl Calculator {
         let time = watch.next;
         let point = BatchPoint { time, ..self.with_results(state, watch.point.view(), time) };
         state.run_down_to = time;
-        out.silence(|out| out.point(&watch.point.with(point)));
+        let has_others = self.describe(&watch.point, out).is_some_and(|source| {
+            source.is_sampled && source.whole.resumed() < time && time <= source.whole.reported
+        });
+        out.silence_with(has_others, |out| out.point(&watch.point.with(point)));
 
         let mut all = state.trackers.iter().zip(&self.sets[state.set]);
         if all.all(|(tracker, formula)| tracker.buckets.is_empty_at(time, formula.aggregate.period))

@@ -1,8 +1,7 @@
-//! Knows which windows of a new task begin before the first point of their group.
+//! Knows which windows begin before the first point of their group.
 //!
-//! Their counts and sums are too low, because the task has missed the earlier points. Each group
-//! goes by its own first point, so the order in which hosts report makes no difference. A group that
-//! appears after the first period has missed nothing.
+//! Their counts and sums are too low, because the task or the host is new. Each group goes by its
+//! own first point, so the order in which hosts report makes no difference.
 
 use model::{Duration, Group, Time};
 
@@ -11,41 +10,19 @@ use crate::snapshot::codec::codec;
 
 #[derive(Clone, Default)]
 pub(crate) struct FirstPeriod {
-    /// The earliest time at which a group began.
-    start: Option<Time>,
     /// When each group began, until it has had a whole window.
-    groups: Groups<Time>,
+    pub(crate) groups: Groups<Time>,
 }
 
 codec!(
     #[versioned]
-    FirstPeriod { start, groups }
+    FirstPeriod { groups }
 );
 
 impl FirstPeriod {
-    pub(super) fn has_begun(&self) -> bool {
-        self.start.is_some()
-    }
-
-    /// Notes the first point of a group, which has arrived `now`.
-    pub(super) fn add(
-        &mut self,
-        group: &Group,
-        time: Time,
-        now: Time,
-        period: Duration,
-        lateness: Duration,
-    ) {
-        // A host with a wrong clock counts by its arrival, so that it can't move the period.
-        let seen = time.min(now);
-        let earliest = seen.max(now.minus(lateness));
-        let start = self.start.map_or(earliest, |start| start.min(earliest));
-        self.start = Some(start);
-
-        // After the lateness, no group can arrive that would move the start.
-        if seen < start.plus(period.max(lateness)) {
-            self.groups.entry(group, || time);
-        }
+    /// Notes the first point of a group.
+    pub(super) fn add(&mut self, group: &Group, time: Time) {
+        self.groups.entry(group, || time);
     }
 
     /// Call this for each window that is due. Returns true if it starts before its group did.

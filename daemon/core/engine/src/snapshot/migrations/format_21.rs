@@ -1,6 +1,7 @@
 //! The earlier versions of parts in snapshots that list their versions.
 
 use crate::node::alert::{Repeats, SharedRepeats};
+use crate::node::window::FirstPeriod;
 use crate::snapshot::codec::{Decoded, Decoder};
 use crate::source::Reports;
 
@@ -36,4 +37,10 @@ pub(super) fn read_reports(from: &mut Decoder<'_>) -> Decoded<Reports> {
         presence: 0,
         whole: None,
     })
+}
+
+/// It began with the time of the first group.
+pub(super) fn read_first_period(from: &mut Decoder<'_>) -> Decoded<FirstPeriod> {
+    let _start: Option<model::Time> = from.read()?;
+    Ok(FirstPeriod { groups: from.read()? })
 }

@@ -1,5 +1,7 @@
 //! The results of a query for a range in which a log is silent, or a host has stopped reporting.
 
+use std::ops::Range;
+
 use alert::Level::{self, Critical, Ok};
 use model::Duration;
 
@@ -48,6 +50,32 @@ fn a_host_that_is_switched_off_causes_neither_a_recovery_nor_a_page() {
 }
 
 #[test]
+fn the_mean_of_the_last_few_points_of_a_host_changes_no_level() {
+    let play = |bad: (i64, i64), end, delay| {
+        let script = r#"batch|query('SELECT mean(v) AS n FROM d.r.m').period(5m).every(1m).align()
+               .groupBy('host')|alert().crit(lambda: "n" > 6).stateChangesOnly().topic('t')"#;
+        Site::start(script, &ordered_settings()).play(&host(end, &[bad], delay), true).sent
+    };
+    assert_eq!(play((15, 99), 930, 1), [], "it's busy while it shuts down");
+    assert_eq!(play((0, 15), 930, 1), [(Critical, 90)], "it's idle while it shuts down");
+    assert_eq!(play((15, 25), 2_400, 1), [(Critical, 1_170), (Ok, 1_650)]);
+    assert_eq!(play((15, 25), 2_400, 100), [(Critical, 1_170), (Ok, 1_710)], "it lags");
+}
+
+#[test]
+fn a_count_beside_another_column_is_held_too_but_gets_no_zero() {
+    let play = |samples: &[Sample]| {
+        let script = format!(
+            "batch|query('SELECT count(v) AS n, max(v) FROM d.r.m').period(5m).every(1m).align()
+             .groupBy('host'){HIGH}.stateChangesOnly().topic('t')"
+        );
+        levels(&Site::start(&script, &ordered_settings()).play(samples, true))
+    };
+    assert_eq!(play(&host(930, &[], 1)), [Critical]);
+    assert_eq!(play(&[2, 3, 20, 24, 51].map(|time| point(time, time + 1, 9))), [Critical]);
+}
+
+#[test]
 fn only_a_change_of_level_costs_a_query_and_it_is_not_delayed() {
     let mut samples = host(1_800, &[(0, 99)], 1);
     samples.iter_mut().filter(|sample| sample.time > 910).for_each(|sample| {
@@ -84,6 +112,34 @@ fn a_host_whose_points_always_miss_the_end_of_the_range_still_recovers() {
     assert_eq!(levels(&site), [Critical, Ok]);
 }
 
+#[test]
+fn points_that_an_outage_has_lost_cause_neither_a_page_nor_a_recovery() {
+    let outage = 610..790;
+    let lines = |pause: Range<i64>, is_buffered: bool| {
+        let times = (0..1_500).filter(|time| [2, 3, 20, 24, 51].contains(&(time % 60)));
+        let arrival = |time| if outage.contains(&time) { outage.end } else { time + 1 };
+        let is_stored =
+            |time: &i64| !pause.contains(time) && (is_buffered || !outage.contains(time));
+        times.filter(is_stored).map(|time| point(time, arrival(time), 9)).collect::<Vec<_>>()
+    };
+    for grouping in ["", ".groupBy('host')"] {
+        let play = |alert, samples: &[Sample]| {
+            let script = format!(
+                "batch|query('SELECT count(v) AS n FROM d.r.m').period(1m).every(1m).align()
+                 {grouping}{alert}.stateChangesOnly().topic('t')"
+            );
+            let settings = Settings { catch_up: Duration::from_secs(3_600), ..ordered_settings() };
+            let mut site = Site { outage: outage.clone(), ..Site::start(&script, &settings) };
+            samples.chunks(1).for_each(|write| site.write(write));
+            levels(&site)
+        };
+        assert_eq!(play(LOW, &lines(0..0, false)), [], "{grouping}");
+        assert_eq!(play(HIGH, &lines(0..0, false)), [Critical], "{grouping}");
+        assert_eq!(play(LOW, &lines(670..720, true)), [Critical, Ok], "{grouping}: it buffers");
+        assert_eq!(play(LOW, &lines(910..960, false)), [Critical, Ok], "{grouping}: afterwards");
+    }
+}
+
 fn start_raw(nodes: &str, settings: &Settings) -> Site {
     let script = format!(
         "var result = batch|query('SELECT n FROM d.r.m WHERE v > 5')
@@ -105,7 +161,7 @@ fn a_count_or_sum_of_raw_points_gets_a_zero_that_is_not_written() {
     ] {
         let site = start_raw(nodes, &ordered_settings()).play(&errors, true);
         assert_eq!(site.sent, expected, "{nodes}");
-        assert_eq!(questions(&site), expected.len() - 1, "{nodes}");
+        assert_eq!(questions(&site), 1, "{nodes}");
         assert_eq!(site.bench.posts.len(), 1, "{nodes}");
 
         let original = Settings { lateness: Duration(0), ..ordered_settings() };

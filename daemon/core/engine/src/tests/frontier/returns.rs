@@ -46,9 +46,15 @@ fn a_host_that_pauses_in_every_period_is_still_judged() {
 
 #[test]
 fn a_low_count_of_matches_fires_while_its_host_reports_other_points() {
-    for has_tag in [false, true] {
+    let rolling = r#"stream|from().groupBy('host').where(lambda: "v" > 5)
+        |eval(lambda: countOver("v", 5m)).as('n')"#;
+    let ungrouped = FILTERED.replace(".groupBy('host')", "");
+    for (count, has_tag) in [FILTERED, &ungrouped, rolling]
+        .into_iter()
+        .flat_map(|count| [(count, false), (count, true)])
+    {
         let script =
-            format!("{FILTERED}|alert().crit(lambda: \"n\" < 10).stateChangesOnly().topic('t')");
+            format!("{count}|alert().crit(lambda: \"n\" < 10).stateChangesOnly().topic('t')");
         let sample = |(time, value)| {
             let result =
                 ["", "", "timeout", "success"][2 * usize::from(has_tag) + usize::from(value > 5)];
@@ -57,8 +63,8 @@ fn a_low_count_of_matches_fires_while_its_host_reports_other_points() {
         let written: Vec<_> =
             samples(3_000, &[(0, 15), (30, 99)]).into_iter().map(sample).collect();
         let Site { sent, .. } = Site::start(&script, &ordered_settings()).play(&written, true);
-        let [(Critical, 1_140..=1_210), (Ok, 1_920..=1_960)] = sent[..] else {
-            panic!("with a tag: {has_tag}: {sent:?}");
+        let [(Critical, 1_100..=1_210), (Ok, 1_890..=1_960)] = sent[..] else {
+            panic!("{count}, with a tag: {has_tag}: {sent:?}");
         };
     }
 }

@@ -35,7 +35,7 @@ use alert::{Body, Level};
 use model::{Duration, Time};
 
 use super::{Evaluator, Subject};
-use crate::graph::{Doubt, Out};
+use crate::graph::{Distortion, Doubt, Out};
 use crate::message::{Message, PointView};
 use crate::node::alert::conditions::Judgement;
 use crate::node::alert::judged_values::ValueLog;
@@ -120,7 +120,7 @@ impl Evaluator {
         if !self.admits(current, level, subject, out) || ignores_silence(state, level, point, out) {
             return None;
         }
-        if out.is_unconfirmed() && self.needs_confirmation(state, level, point) {
+        if out.distortion().is_some_and(|how| self.needs_confirmation(state, level, point, how)) {
             defer(subject, out);
             return None;
         }
@@ -217,14 +217,25 @@ impl Evaluator {
         true
     }
 
-    /// True if a result may change the level only because its host has stopped reporting.
-    /// Like a zero, a low result can always raise the level of a rule without groups.
+    /// True if a result may change the level only because of the `distortion`. Like a zero, a low
+    /// result can raise the level of a rule without groups even if its hosts have stopped.
     #[cold]
-    fn needs_confirmation(&self, state: &AlertState, judged: Level, point: PointView<'_>) -> bool {
-        self.low_result_levels.is_some_and(|low| match judged.cmp(&state.tracker.level()) {
-            Ordering::Less => state.kept.is_none(),
-            Ordering::Equal => false,
-            Ordering::Greater => low[judged as usize - 1] && !point.group.tags().is_empty(),
+    fn needs_confirmation(
+        &self,
+        state: &AlertState,
+        judged: Level,
+        point: PointView<'_>,
+        distortion: Distortion,
+    ) -> bool {
+        let has_groups = !point.group.tags().is_empty();
+        self.low_result_levels.is_some_and(|low| {
+            match (judged.cmp(&state.tracker.level()), distortion) {
+                (Ordering::Less, _) => state.kept.is_none(),
+                (Ordering::Equal, _) => false,
+                (Ordering::Greater, Distortion::Low) => low[judged as usize - 1] && has_groups,
+                (Ordering::Greater, Distortion::Outage) => low[judged as usize - 1],
+                (Ordering::Greater, Distortion::Any) => has_groups,
+            }
         })
     }
 
