@@ -121,10 +121,11 @@ part_comparison() {
     packages --tests
     debug_build
     local compare=(e2e/comparison/main.py --programs "$programs" --lateness 15)
+    # Three debug members need most of a core, and fall behind without it. So only two runs overlap.
     background gaps_and_polling "${compare[@]}"
-    background step e2e/comparison/arrival.py --programs "$programs" --seed 1
     step "${compare[@]}" --rest 10 --faults pause-3s,refused-writes,no-network-4s,join
     step "${compare[@]}" --members 2 --rest 3 --setup several-urls --faults abandoned-requests,retries
+    step e2e/comparison/arrival.py --programs "$programs" --seed 1
 }
 
 part demo 1 'the demo, with and without InfluxDB'
