@@ -252,7 +252,9 @@ async fn members_ask_for_the_same_ranges_and_one_alert_is_sent() {
     members[0].send("POST", "/tasks", &task("batch", &script)).await;
     let asked = async |times: usize| {
         until("the members have asked", async || {
-            let statements = influx.statements.lock().expect("no panic").clone();
+            let mut statements = influx.statements.lock().expect("no panic").clone();
+            // The others ask whether the host has stopped.
+            statements.retain(|statement| statement.contains("mean"));
             if statements.len() >= times { Ok(statements) } else { Err(format!("{statements:?}")) }
         })
         .await

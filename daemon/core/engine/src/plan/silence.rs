@@ -55,6 +55,8 @@ pub(crate) struct WindowSilence {
     /// See [`Plan::time_precision`].
     pub(crate) precision: Duration,
     pub(crate) readers: Option<SilenceReaders>,
+    /// True if an outer join gets its results, and would fill in for those that don't come.
+    pub(crate) is_joined: bool,
 }
 
 /// When the data on an input of an outer join is complete.
@@ -246,6 +248,7 @@ impl Plan {
             trusts_group: self.counted_grouping(node).is_some(),
             precision: self.time_precision(name),
             readers: self.silence_readers(name),
+            is_joined: self.is_joined(name),
         })
     }
 
@@ -262,6 +265,7 @@ impl Plan {
             trusts_group: self.counted_grouping(node).is_some(),
             precision: self.time_precision(name),
             readers: self.silence_readers(name),
+            is_joined: false,
         })
     }
 

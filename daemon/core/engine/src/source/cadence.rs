@@ -40,13 +40,17 @@ const TOLERATED_DOUBT: u8 = 2 * ERRATIC_DOUBT;
 const MAX_DOUBT: u8 = TOLERATED_DOUBT + 64;
 
 /// The unevenness of a series is an average over about this many steps.
-const AVERAGED_STEPS: u8 = 16;
+const AVERAGED_STEPS: u8 = 64;
+
+/// After this many steps, a few more hardly change whether a series is sampled.
+const ESTABLISHED_STEPS: u8 = 16;
 
 /// The highest unevenness of a sampled series. That of random events is 0.5, and that of samples
-/// with as much jitter as their interval is 0.31.
+/// with as much jitter as their interval is 0.31. Random steps are often even by chance, so the limit
+/// is lower until there have been [`AVERAGED_STEPS`].
 const MAX_UNEVENNESS: f32 = 0.375;
 
-/// Random steps are often even by chance, so the limit is lower until there have been this many.
+/// The first steps of a series, up to this many, also describe its measurement.
 pub(super) const CONCLUSIVE_STEPS: u8 = 8;
 
 /// A few shorter steps than this, in nanoseconds, are a burst of events, however even they are.
@@ -140,6 +144,7 @@ impl Cadence {
 
     /// Records a step after the first.
     #[inline(never)]
+    #[expect(clippy::float_cmp, reason = "a second is exact")]
     fn compare(&mut self, step: f32) {
         let is_even = self.is_usual(step);
         let is_far_off =
@@ -154,8 +159,10 @@ impl Cadence {
             self.doubt.saturating_sub(1)
         };
 
+        // Such timestamps also hide how much shorter than a second a step was.
+        let is_cut = !is_even && step.min(self.step) == COARSEST_PRECISION;
         let difference =
-            if is_rounded { 1.0 } else { (step - self.step).abs() / (step + self.step) };
+            if is_rounded || is_cut { 1.0 } else { (step - self.step).abs() / (step + self.step) };
         self.add_difference(difference);
 
         if is_even || !self.is_hole(step) {
@@ -222,8 +229,8 @@ impl Cadence {
 
     /// True if the points come at regular intervals, on average.
     pub(crate) fn is_sampled(&self) -> bool {
-        let certainty =
-            f32::from(self.comparisons.min(CONCLUSIVE_STEPS) + 2) / f32::from(CONCLUSIVE_STEPS + 2);
+        let steps = f32::from(self.comparisons.min(AVERAGED_STEPS) + CONCLUSIVE_STEPS);
+        let certainty = (steps / f32::from(AVERAGED_STEPS + CONCLUSIVE_STEPS)).sqrt();
         self.comparisons > 0 && self.unevenness <= MAX_UNEVENNESS * certainty && !self.is_burst()
     }
 
@@ -245,7 +252,7 @@ impl Cadence {
 
     /// True if a few more points can't change whether the series is sampled.
     pub(crate) fn is_established(&self) -> bool {
-        self.comparisons >= AVERAGED_STEPS
+        self.comparisons >= ESTABLISHED_STEPS
     }
 
     /// The time at which the series is overdue, if it is sampled and sends no more points.

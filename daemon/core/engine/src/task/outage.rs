@@ -1,12 +1,15 @@
 //! The latest outage of a task's input. It is part of the task's state, so it survives a restart
 //! and is copied between members, and it determines the task's [watermark](Task::watermark).
 
+use std::ops::Range;
+
 use model::{Duration, Str, Time};
 
 use super::{Task, World};
 use crate::Isolation;
 use crate::graph::Slot;
 use crate::snapshot::codec::codec;
+use crate::source::MISSING_DIVISOR;
 
 /// An outage has not stopped any writer if some member could reach InfluxDB all but this long.
 const BLIP: Duration = Duration::from_secs(1);
@@ -51,6 +54,15 @@ impl Outage {
     /// True if the outage may have made writers buffer their points.
     pub(crate) fn has_stopped_writers(&self, now: Time) -> bool {
         self.length(now) >= BLIP
+    }
+
+    /// The part of a range in which writers couldn't deliver. Returns `None` if that is too short to
+    /// matter, or if they still can't.
+    pub(crate) fn overlap(&self, range: Range<Time>) -> Option<Range<Time>> {
+        let back = self.resumed.or(self.end).filter(|back| self.has_stopped_writers(*back))?;
+        let (start, end) = (range.start.max(self.reached_elsewhere), range.end.min(back));
+        (end.since(start).0 > range.end.since(range.start).0 / MISSING_DIVISOR)
+            .then_some(start..end)
     }
 
     /// When writers could deliver again, or `now` if they still can't.

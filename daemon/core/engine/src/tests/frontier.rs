@@ -3,6 +3,7 @@
 //! The right alerts of each cell follow from the samples, without the engine.
 
 mod joins;
+mod logs;
 mod queries;
 mod reference;
 mod returns;

@@ -145,12 +145,10 @@ impl EmptyGroups {
     /// The first half of an outage that may have lowered the totals of a range. InfluxDB may be back
     /// before the member notices, so the points of the second half prove nothing.
     fn outage_within(&self, (start, end): (Time, Time), out: &Out<'_>) -> Option<(Time, Time)> {
-        let (summary, _) = self.rule.filter(|(summary, _)| *summary != Summary::Average)?;
-        let outage = out.outage(start).filter(|outage| outage.has_stopped_writers(out.now()))?;
+        self.rule.filter(|(summary, _)| *summary != Summary::Average)?;
+        let outage = out.outage(start).filter(|outage| outage.overlap(start..end).is_some())?;
         let (since, until) = (outage.reached_elsewhere, outage.resumed.or(outage.end)?);
-        let missing = end.min(until).since(start.max(since));
-        (missing.0 > end.since(start).0 / summary.missing_divisor())
-            .then(|| (since, since.plus(Duration(until.since(since).0 / 2))))
+        Some((since, since.plus(Duration(until.since(since).0 / 2))))
     }
 
     /// True if the node's open request is one for [`Self::handle_answer`].

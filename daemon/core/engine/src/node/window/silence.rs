@@ -2,7 +2,8 @@
 //!
 //! The open window is emitted as usual. The windows after it only feed alerts, and go on until one is
 //! empty and the alerts have had the time to react. They leave the group's points and its next
-//! emission time alone, so they make no later point late. Then the group sleeps.
+//! emission time alone, so they make no later point late. Then the group sleeps. Before a join, those
+//! that still have points are emitted as usual, too.
 //!
 //! If points for the open window come after all, it is emitted again with them, so nothing is lost.
 //!
@@ -86,6 +87,16 @@ pub(super) fn was_down(
     })
 }
 
+/// True if a window has no `points` from an InfluxDB outage within it, so that their writers seem not
+/// to have buffered them. Writes may resume before the member notices, so it goes by the first half.
+pub(super) fn lacks_outage(points: &impl Held, window: Range<Time>, out: &Out<'_>) -> bool {
+    let outage = out.outage(window.start);
+    outage.and_then(|outage| outage.overlap(window)).is_some_and(|Range { start, end }| {
+        let middle = start.plus(Duration(end.since(start).0 / 2));
+        points.count_old(|time| time < start) == points.count_old(|time| time < middle)
+    })
+}
+
 impl<H: Held> TimeWindow<H> {
     /// Call this when a point of this series has opened a window.
     pub(super) fn watch(&mut self, group: &Group, series: SeriesKey, out: &mut Out<'_>) {
@@ -111,7 +122,9 @@ impl<H: Held> TimeWindow<H> {
     /// The end of the next window to close, given that of the `open` one. `None` if the group sleeps.
     fn next_end(&self, open: Time, watch: &Watch) -> Option<Time> {
         let Some(closed) = watch.closed else { return Some(open) };
-        let wait = self.silence?.readers?.wait;
+        let silence =
+            self.silence.filter(|silence| silence.is_joined || silence.readers.is_some())?;
+        let wait = silence.readers.map_or_default(|readers| readers.wait);
         if watch.emptied.is_some_and(|emptied| closed.since(emptied) >= wait) {
             return None;
         }
@@ -192,7 +205,8 @@ impl<H: Held> TimeWindow<H> {
         let own_filling = self.clocks.filling(group, start);
         let is_full = self.is_full
             || (own_filling.is_none() && self.origin.is_some_and(|origin| origin <= start));
-        let is_short = self.first_period.cuts_short(group, start);
+        let is_short = self.first_period.cuts_short(group, start)
+            || (self.has_low_totals && lacks_outage(&points, start..tmax, out));
         let filling = own_filling.unwrap_or(Filling {
             is_partial: !is_full,
             is_short,
@@ -204,7 +218,7 @@ impl<H: Held> TimeWindow<H> {
         }
         self.is_full = is_full;
         let emission = Emission { name: &buffer.name, group, tmax, filling, is_last: true };
-        if is_open && !is_empty {
+        if !is_empty && (is_open || self.silence.is_some_and(|silence| silence.is_joined)) {
             points.emit(emission, readings, out);
         } else {
             let source =

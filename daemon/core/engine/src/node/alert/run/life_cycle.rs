@@ -117,7 +117,9 @@ impl Evaluator {
         if level != Level::Ok && current.max(state.tracker.published()) == Level::Ok {
             self.gain_tags(state, point, out);
         }
-        if !self.admits(current, level, subject, out) || ignores_silence(state, level, point, out) {
+        if !self.admits(current, level, subject, out)
+            || self.ignores_silence(state, level, point, out)
+        {
             return None;
         }
         if out.distortion().is_some_and(|how| self.needs_confirmation(state, level, point, how)) {
@@ -217,6 +219,27 @@ impl Evaluator {
         true
     }
 
+    /// True for a result for a time without points, unless it ends something or confirms a high value
+    /// that is pending. It can also raise the level of a rule without groups, or of a group that has
+    /// other points. Otherwise it would page for each group that has gone.
+    fn ignores_silence(
+        &self,
+        state: &AlertState,
+        judged: Level,
+        point: PointView<'_>,
+        out: &Out<'_>,
+    ) -> bool {
+        out.is_silence()
+            && match judged.cmp(&state.tracker.level()) {
+                Ordering::Less => false,
+                Ordering::Equal => state.pending.is_none() && state.kept.is_none(),
+                Ordering::Greater if state.pending.is_some() && !self.alert.has_lower_limit() => {
+                    false
+                }
+                Ordering::Greater => out.may_be_gone() && !point.group.tags().is_empty(),
+            }
+    }
+
     /// True if a result may change the level only because of the `distortion`. Like a zero, a low
     /// result can raise the level of a rule without groups even if its hosts have stopped.
     #[cold]
@@ -269,18 +292,6 @@ impl Evaluator {
             out.note_recovered(&self.task, id, &|| ended.explain(self.alert_for(point.group)));
         }
     }
-}
-
-/// True for a result for a time without points, unless it ends something. It can also raise the level
-/// of a rule without groups, or of a group that has other points. Otherwise it would page for each
-/// group that has gone.
-fn ignores_silence(state: &AlertState, judged: Level, point: PointView<'_>, out: &Out<'_>) -> bool {
-    out.is_silence()
-        && match judged.cmp(&state.tracker.level()) {
-            Ordering::Less => false,
-            Ordering::Equal => state.pending.is_none() && state.kept.is_none(),
-            Ordering::Greater => out.may_be_gone() && !point.group.tags().is_empty(),
-        }
 }
 
 #[cold]
