@@ -333,8 +333,10 @@ impl<H: Held> TimeWindow<H> {
         let own_filling = self.clocks.filling(group, start);
         let is_full = self.is_full
             || (own_filling.is_none() && self.origin.is_some_and(|origin| origin <= start));
+        let series = || grouped.map(|next| SeriesKey::from_point(&next.point));
         let is_short = self.first_period.cuts_short(group, start)
-            || (self.has_low_totals && silence::lacks_outage(points, start..tmax, out));
+            || (self.has_low_totals
+                && silence::lacks_outage(points, start..tmax, (series(), name, group), out));
         let filling = own_filling.unwrap_or(Filling {
             is_partial: !is_full,
             is_short,

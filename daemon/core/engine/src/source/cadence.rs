@@ -144,7 +144,6 @@ impl Cadence {
 
     /// Records a step after the first.
     #[inline(never)]
-    #[expect(clippy::float_cmp, reason = "a second is exact")]
     fn compare(&mut self, step: f32) {
         let is_even = self.is_usual(step);
         let is_far_off =

@@ -13,7 +13,7 @@
 
 use std::ops::Range;
 
-use model::{Duration, Group, Time};
+use model::{Duration, Group, Str, Time};
 
 use super::TimeWindow;
 use super::buffer::{Emission, Held};
@@ -89,11 +89,20 @@ pub(super) fn was_down(
 
 /// True if a window has no `points` from an InfluxDB outage within it, so that their writers seem not
 /// to have buffered them. Writes may resume before the member notices, so it goes by the first half.
-pub(super) fn lacks_outage(points: &impl Held, window: Range<Time>, out: &Out<'_>) -> bool {
+/// That must be long enough for a sample of the `series`.
+pub(super) fn lacks_outage(
+    points: &impl Held,
+    window: Range<Time>,
+    (series, name, group): (Option<SeriesKey>, &Str, &Group),
+    out: &Out<'_>,
+) -> bool {
     let outage = out.outage(window.start);
     outage.and_then(|outage| outage.overlap(window)).is_some_and(|Range { start, end }| {
-        let middle = start.plus(Duration(end.since(start).0 / 2));
-        points.count_old(|time| time < start) == points.count_old(|time| time < middle)
+        let half = Duration(end.since(start).0 / 2);
+        let source = series.and_then(|series| out.sources()?.describe(series, name, group));
+        source.is_some_and(|source| !source.is_sampled || half >= source.own.cadence().usual_step())
+            && points.count_old(|time| time < start)
+                == points.count_old(|time| time < start.plus(half))
     })
 }
 
@@ -206,7 +215,13 @@ impl<H: Held> TimeWindow<H> {
         let is_full = self.is_full
             || (own_filling.is_none() && self.origin.is_some_and(|origin| origin <= start));
         let is_short = self.first_period.cuts_short(group, start)
-            || (self.has_low_totals && lacks_outage(&points, start..tmax, out));
+            || (self.has_low_totals
+                && lacks_outage(
+                    &points,
+                    start..tmax,
+                    (Some(watch.series), &buffer.name, group),
+                    out,
+                ));
         let filling = own_filling.unwrap_or(Filling {
             is_partial: !is_full,
             is_short,
