@@ -75,7 +75,10 @@ fn a_rule_runs_on_past_data() {
     assert!(said.err.contains("no points of telegraf.autogen.mem"), "{}{}", said.out, said.err);
     let said = run("kapacitor", &["test", &batch, "-since", "2h", "-from", &url]);
     assert_eq!(said.code, Some(0), "{}{}", said.out, said.err);
-    for expect in ["CRITICAL cpu:host=a b", ":10:00Z  ", "12 queries"] {
+    // Each change of level takes one more query, which shows that the host hasn't stopped.
+    let counts = |alerts| format!(": {} queries, {alerts} alerts", 12 + alerts);
+    assert!((3..=5).any(|alerts| said.out.contains(&counts(alerts))), "{}", said.out);
+    for expect in ["CRITICAL cpu:host=a b", ":10:00Z  "] {
         assert!(said.out.contains(expect), "{expect}\n{}", said.out);
     }
 }

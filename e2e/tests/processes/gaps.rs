@@ -149,7 +149,8 @@ fn an_incident_is_sent_late(end: fn(&mut Member)) {
 
 #[test]
 fn a_point_from_the_future_does_not_hide_a_dropped_subscription() {
-    let site = Site::start(&[("[[influxdb]]", "subscriptions-sync-interval", "1s")]);
+    // A subscription that came back at once could deliver the point that is to be missed.
+    let site = Site::start(&[("[[influxdb]]", "subscriptions-sync-interval", "1h")]);
     site.define("levels", LEVELS);
     site.influxd.write("telegraf", &format!("cpu,host=ahead v=1,n=1i {}000000000", now() + 120));
     site.sends(&[("levels ahead", "INFO")]);
