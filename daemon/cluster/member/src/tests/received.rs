@@ -104,7 +104,8 @@ fn a_resolve_that_is_repeated_as_the_alert_ends_does_not_bring_it_back() {
         try_post(&mut world, n, firing.into()).expect("accepted");
         let resolves = Vec::from(levels.map(|labels| copy(&world, labels, 0)));
         try_post(&mut world, n, resolves.clone()).expect("accepted");
-        world.run(expiry.since(world.now().wall).to_std() - Duration::from_micros(early * 700));
+        let left = expiry.since(world.now().wall).to_std();
+        world.run(left.saturating_sub(Duration::from_micros(early * 700)));
         try_post(&mut world, (n + 1) % 3, resolves).expect("accepted");
         world.run(MINUTE);
         assert_eq!(sent(&world), [Critical, Fine], "member {n}, step {early}");

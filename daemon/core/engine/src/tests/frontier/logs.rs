@@ -23,7 +23,9 @@ fn count_sampled(precision: i64, times: impl Fn(u64) -> Vec<f64>) -> usize {
         let mut times: Vec<_> = times(*seed).into_iter().map(round).collect();
         times.dedup();
         let mut cadence = Cadence::default();
-        times.into_iter().for_each(|time| cadence.advance(model::Time(time)));
+        for time in times {
+            cadence.advance(model::Time(time));
+        }
         cadence.is_sampled()
     };
     (0..200).filter(is_sampled).count()
@@ -36,7 +38,11 @@ fn random_events_are_hardly_ever_taken_for_samples() {
     {
         let times = |seed| {
             let steps = (0..events).map(|index| -gap * (1.0 - random(seed, index)).ln());
-            steps.scan(0.0, |time, step| Some(*time += step).map(|()| *time)).collect()
+            let advance = |time: &mut f64, step: f64| {
+                *time += step;
+                Some(*time)
+            };
+            steps.scan(0.0, advance).collect()
         };
         let wrong = count_sampled(precision, times);
         assert!(wrong <= 2, "{events} events, {gap}s apart: {wrong}");
