@@ -1,19 +1,23 @@
 //! Fires the timers of groups, and passes on what nodes conclude from a lack of points.
 
-use model::{Duration, Group, Time};
+use model::{Duration, Group, Str, Time};
 
 use super::{Graph, Limited, Out, Slot, dispatch, first};
 use crate::message::Message;
 use crate::plan::Link;
+use crate::snapshot::codec::codec;
 use crate::source::Sources;
 use crate::task::{NoTopics, TimeSlice, World};
 use crate::timers::{Basis, Timer};
 
 /// A message that an alert node has left until it is confirmed.
+#[derive(Clone)]
 pub(crate) struct Deferred {
-    node: usize,
+    node: Str,
     message: Message,
 }
+
+codec!(Deferred { node, message });
 
 /// How the lack of some points may have changed a result.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -168,14 +172,22 @@ impl Out<'_> {
 
     /// Hands an unconfirmed message back.
     pub(crate) fn defer(&mut self, message: Message) {
-        self.context.deferred.push(Deferred { node: self.info.id, message });
+        self.context.deferred.push(Deferred { node: self.info.name.clone(), message });
+    }
+
+    /// True if this node has handed the current message back.
+    pub(crate) fn has_deferred(&self) -> bool {
+        self.context.deferred.last().is_some_and(|deferred| deferred.node == self.info.name)
     }
 
     /// Gives alerts the messages that they have handed back.
     pub(crate) fn confirm(&mut self, deferred: &[Deferred]) {
         for Deferred { node, message } in deferred {
-            let slots = &mut self.tail[node - self.info.id - 1..];
-            let (alert, out) = first(slots, self.context, self.world);
+            // An edit may have removed the node since a snapshot.
+            let Some(at) = self.tail.iter().position(|slot| slot.info.name == *node) else {
+                continue;
+            };
+            let (alert, out) = first(&mut self.tail[at..], self.context, self.world);
             dispatch(alert, out, message.borrowed());
         }
     }

@@ -8,6 +8,7 @@
 //! node has no schedule, and receives past results or recorded batches instead.
 
 mod empty_groups;
+mod last_reports;
 mod missed_queries;
 mod past_queries;
 mod read_only;
@@ -19,9 +20,9 @@ mod summary;
 use model::{Batch, Duration, Str, Tags, Time};
 use tick::{ArgType, Signature, Value};
 
-pub use self::empty_groups::Absence;
 use self::empty_groups::EmptyGroups;
-pub(crate) use self::empty_groups::{CountedGroups, Stop};
+pub(crate) use self::empty_groups::{CountedGroups, Stop, Undecided};
+pub use self::last_reports::Absence;
 use self::missed_queries::Recovery;
 pub use self::past_queries::{PastQueries, PastResult, UserQuery};
 use self::schedule::Schedule;
@@ -322,6 +323,7 @@ impl RunningNode for QueryNode {
     fn wakes_at(&self) -> Option<Time> {
         match self.next {
             _ if self.empty.is_asking() => None,
+            _ if self.empty.unasked().is_some() => Some(Time(i64::MIN)),
             Next::Start => Some(Time(i64::MIN)),
             Next::At(tick) => Some(tick.plus(self.recovery.delay())),
             Next::Influxdb { check_at, .. } => Some(check_at),
@@ -330,6 +332,9 @@ impl RunningNode for QueryNode {
     }
 
     fn wake(&mut self, out: &mut Out<'_>) {
+        if let Some(tick) = self.empty.unasked() {
+            return self.empty.ask_about(tick, &self.statement, out);
+        }
         match self.next {
             Next::Start => {
                 // An earlier version of the task may have left queries that were still waiting.
@@ -440,6 +445,7 @@ impl RunningNode for QueryNode {
             Box::new(next),
             Box::new(self.statement.filled.clone()),
             Box::new(self.empty.counted.clone()),
+            Box::new(self.empty.undecided()),
         ]
     }
 
@@ -452,19 +458,18 @@ impl RunningNode for QueryNode {
         };
         self.statement.filled = from.read()?;
         self.empty.counted = from.read()?;
+        self.empty.restore(from.read()?);
         Ok(())
     }
 
-    /// Makes up the latest query that was missed. After a crash, it may already have run.
+    /// Makes up the queries that were missed. After a crash, they may already have run.
     fn resume(&mut self, &Resumption { origin, now, .. }: &Resumption<'_>) {
         let Next::At(tick) = self.next else { return };
         let now = self.recovery.last_due(now);
-        self.next = match self.schedule.next(tick, now) {
-            _ if origin == SnapshotOrigin::Crash && tick <= now => {
-                self.schedule.first(now).map_or(Next::Never, Next::At)
-            }
-            Some(later) if later <= now => Next::At(later),
-            _ => Next::At(tick),
+        self.next = if origin == SnapshotOrigin::Crash && tick <= now {
+            self.schedule.first(now).map_or(Next::Never, Next::At)
+        } else {
+            Next::At(self.schedule.unless_too_late(tick, now))
         };
     }
 

@@ -17,7 +17,7 @@ use crate::last_seen::Seen;
 use crate::node::alert::{Repeats, SharedRepeats, WatchedGroups};
 use crate::node::clocks::Clocks;
 use crate::node::join::{Progress, ShortSets};
-use crate::node::query::{CountedGroups, NextQuery, Stop};
+use crate::node::query::{CountedGroups, NextQuery, Stop, Undecided};
 use crate::node::union::Pace;
 use crate::node::window::{FirstPeriod, Watches};
 use crate::order::{Lag, Laggards};
@@ -52,6 +52,7 @@ versioned! {
     WatchedGroups: "watched-groups", [format_20::read_absent];
     CountedGroups: "counted-groups", [format_20::read_absent];
     Stop: "stop", [format_20::read_absent];
+    Undecided: "undecided", [format_20::read_absent];
     Laggards: "laggards", [format_20::read_absent];
     ShortSets: "short-sets", [format_20::read_absent];
     Progress: "join-progress", [format_20::read_absent];

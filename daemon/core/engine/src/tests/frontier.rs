@@ -41,6 +41,8 @@ struct Site {
     outage: Range<i64>,
     /// The queries with this text fail.
     refused: Option<&'static str>,
+    /// If true, the task continues from a snapshot whenever it has asked for a host's last points.
+    moves_while_asking: bool,
 }
 
 impl Site {
@@ -49,7 +51,8 @@ impl Site {
         let plan = plan_of(kind, script, &BTreeMap::new()).expect(script);
         let mut bench = Bench::from_plan(&plan, settings).expect(script);
         bench.clock = START;
-        Self { bench, stored: Vec::new(), sent: Vec::new(), outage: 0..0, refused: None }
+        let (stored, sent) = (Vec::new(), Vec::new());
+        Self { bench, stored, sent, outage: 0..0, refused: None, moves_while_asking: false }
     }
 
     fn pass_until(&mut self, end: i64) {
@@ -86,6 +89,13 @@ impl Site {
     fn collect(&mut self) {
         self.bench.drain();
         while !self.bench.open.is_empty() {
+            let is_asking = self.bench.log.lines().last().is_some_and(|q| q.contains("SELECT *"));
+            if self.moves_while_asking && is_asking {
+                self.bench.open.clear();
+                self.bench.restore(&self.bench.snapshot(), SnapshotOrigin::Peer);
+                self.bench.task.handle_timeout(self.bench.clock, &self.bench.topics);
+                self.bench.drain();
+            }
             let tokens = std::mem::take(&mut self.bench.open).into_iter().rev();
             let statements = self.bench.log.lines().rev().filter(|line| line.starts_with("query"));
             let answers = statements.map(|statement| match self.refused {

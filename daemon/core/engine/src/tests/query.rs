@@ -346,3 +346,31 @@ fn the_queries_of_an_outage_are_made_up() {
         assert_eq!(bench.topics.raised.len(), minutes.len(), "{answered}");
     }
 }
+
+#[test]
+fn a_task_that_is_less_than_a_minute_behind_skips_no_query() {
+    // How long the first query takes; whether another member takes over then; the ranges' ends.
+    for (takes, moves, answered) in [
+        (25, false, "00:10 00:20 00:30 00:40"),
+        (25, true, "00:10 00:20 00:30 00:40"),
+        (95, false, "00:10 01:40 01:50 02:00"),
+    ] {
+        let script = "batch|query('SELECT v FROM d.r.m').period(10s).every(10s).align()|log()";
+        let mut bench = start(script, &settings()).expect("it starts");
+        bench.clock = time("01:00:00");
+        let mut ends = Vec::new();
+        while ends.len() < 4 {
+            bench.clock = wait(&bench.task, bench.clock);
+            bench.task.handle_timeout(bench.clock, &Nowhere);
+            bench.drain();
+            let Some(token) = bench.open.pop() else { continue };
+            ends.push(bench.log.rsplit_once("09T01:").expect("a range").1[..5].to_owned());
+            bench.clock = bench.clock.plus(Duration::from_secs(takes * i64::from(ends.len() == 1)));
+            bench.task.handle_answer(bench.clock, token, Answer::Series(Vec::new()), &Nowhere);
+            if moves {
+                bench.restore(&bench.snapshot(), crate::SnapshotOrigin::Peer);
+            }
+        }
+        assert_eq!(ends.join(" "), answered, "{takes} {moves}");
+    }
+}

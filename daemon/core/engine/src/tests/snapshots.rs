@@ -166,13 +166,14 @@ fn a_restored_alert_inhibits_before_its_next_point() {
 }
 
 #[test]
-fn the_latest_query_that_a_planned_restart_missed_is_made_up() {
+fn the_queries_that_a_short_planned_restart_missed_are_made_up() {
     let script = "batch|query('SELECT v FROM d.r.m').period(10s).every(10s).align()|log()";
     let plan = plan_of(TaskType::Batch, script, &[].into()).expect("a script");
     for (origin, restart, next) in [
         (SnapshotOrigin::Stop, 5, 10),
         (SnapshotOrigin::Stop, 12, 10),
-        (SnapshotOrigin::Stop, 35, 30),
+        (SnapshotOrigin::Stop, 35, 10),
+        (SnapshotOrigin::Stop, 95, 90),
         (SnapshotOrigin::Peer, 12, 10),
         (SnapshotOrigin::Crash, 12, 20),
     ] {

@@ -9,26 +9,16 @@
 //! An InfluxDB outage lowers totals too, unless the writers buffer their points. So if the range has
 //! had one, the node begins by asking for any point of that time.
 
-use model::{Batch, Duration, Fields, Group, Str, Tags, Time, Value};
+use model::{Batch, Duration, Fields, Group, Str, Time, Value};
 
+use super::last_reports::{LastReport, describe, last_points};
 use super::statement::{MAX_GROUPS, Statement};
 use super::summary::Summary;
-use crate::effect::{Answer, NodeRequest, Query};
+use crate::effect::{Answer, NodeRequest};
 use crate::graph::{Deferred, Distortion, Out, Sending};
 use crate::group::Groups;
-use crate::last_seen::SeriesKey;
 use crate::plan::SilenceReaders;
-use crate::query_result::Series;
 use crate::snapshot::codec::codec;
-use crate::source::{MISSED_REPORTS, MISSING_DIVISOR, Sources};
-
-/// The points of each series that tell whether it is sampled, and whether it has just come back.
-const POINTS_PER_SERIES: usize = 64;
-
-/// Those points are from this many periods before the group's last rows, and from at least
-/// [`MIN_LOOKBACK`].
-const LOOKBACK_PERIODS: i64 = 4;
-const MIN_LOOKBACK: Duration = Duration::from_secs(3_600);
 
 /// The most groups that one query asks about.
 const MAX_ASKED: usize = 100;
@@ -98,19 +88,44 @@ impl Counted {
 }
 
 /// A group whose alerts depend on whether its host is down.
+#[derive(Clone)]
 struct Suspect {
     group: Group,
     /// What its alerts have handed back. It's empty if the group had no rows.
     deferred: Vec<Deferred>,
 }
 
-/// An open query for the last points of the first [`MAX_ASKED`] suspects, or of an outage.
+codec!(Suspect { group, deferred });
+
+/// The suspects of the query that was scheduled for `tick`, as a snapshot keeps them.
+#[derive(Default)]
+pub(crate) struct Undecided {
+    tick: Option<Time>,
+    suspects: Vec<Suspect>,
+}
+
+codec!(
+    #[versioned]
+    Undecided { tick, suspects }
+);
+
 #[derive(Clone, Copy)]
 struct Question {
     /// The scheduled time of the query whose result is in doubt.
     tick: Time,
     sending: Sending,
-    is_about_outage: bool,
+    stage: Stage,
+}
+
+/// Which query is open.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Stage {
+    /// None, because the question comes from a snapshot.
+    Unasked,
+    /// The one for any point of an outage.
+    Outage,
+    /// The one for the last points of the first [`MAX_ASKED`] suspects.
+    LastPoints,
 }
 
 pub(super) struct EmptyGroups {
@@ -153,7 +168,23 @@ impl EmptyGroups {
 
     /// True if the node's open request is one for [`Self::handle_answer`].
     pub(super) fn is_asking(&self) -> bool {
-        self.question.is_some()
+        self.question.is_some_and(|question| question.stage != Stage::Unasked)
+    }
+
+    /// The scheduled time of a query whose suspects are waiting for [`Self::ask_about`].
+    pub(super) fn unasked(&self) -> Option<Time> {
+        Some(self.question.filter(|question| question.stage == Stage::Unasked)?.tick)
+    }
+
+    pub(super) fn undecided(&self) -> Undecided {
+        let tick = self.question.map(|question| question.tick);
+        Undecided { tick, suspects: self.suspects.clone() }
+    }
+
+    pub(super) fn restore(&mut self, Undecided { tick, suspects }: Undecided) {
+        let question = |tick| Question { tick, sending: Sending::All, stage: Stage::Unasked };
+        self.question = tick.map(question);
+        self.suspects = suspects;
     }
 
     /// Takes the rows of a group in the query at `tick`, and what its alerts have handed back.
@@ -199,10 +230,14 @@ impl EmptyGroups {
         if out.acts_on_silence() {
             self.add_missing(tick, rule, statement, out);
         }
-        let question = Question { tick, sending: out.sending(), is_about_outage: false };
+        self.ask_about(tick, statement, out);
+    }
+
+    pub(super) fn ask_about(&mut self, tick: Time, statement: &Statement, out: &mut Out<'_>) {
+        let question = Question { tick, sending: out.sending(), stage: Stage::LastPoints };
         match self.outage_within(statement.range(tick), out) {
             Some((since, until)) if !self.suspects.is_empty() => {
-                self.question = Some(Question { is_about_outage: true, ..question });
+                self.question = Some(Question { stage: Stage::Outage, ..question });
                 let condition = format!("time >= '{since}' AND time < '{until}'");
                 out.request(NodeRequest::Query(Box::new(statement.last_points(&condition, 1))));
             }
@@ -270,11 +305,11 @@ impl EmptyGroups {
             Answer::Http { .. } | Answer::Replicas(_) => return self.give_up(out),
         };
 
-        if question.is_about_outage {
+        if question.stage == Stage::Outage {
             if series.is_empty() {
                 self.suspects.clear();
             }
-            return self.ask(Question { is_about_outage: false, ..question }, statement, out);
+            return self.ask(Question { stage: Stage::LastPoints, ..question }, statement, out);
         }
 
         let described = describe(&series, statement.range(question.tick));
@@ -351,102 +386,4 @@ impl EmptyGroups {
             self.counted.groups.remove(group);
         }
     }
-}
-
-/// The query for the last points of some groups, up to the end of the range for `tick`. `found` is
-/// the scheduled time of a query that has had rows for them.
-pub(super) fn last_points<'a>(
-    statement: &Statement,
-    groups: impl Iterator<Item = &'a Tags>,
-    found: Time,
-    tick: Time,
-) -> Query {
-    let (start, end) = statement.range(found.minus(statement.shift));
-    let lookback = Duration(end.since(start).0.saturating_mul(LOOKBACK_PERIODS));
-    let start = start.minus(lookback.max(MIN_LOOKBACK));
-    let (_, stop) = statement.range(tick.minus(statement.shift));
-    let tags: Option<Vec<_>> = groups.map(tag_condition).collect();
-    let tags = tags.map_or_default(|all| format!("({}) AND ", all.join(" OR ")));
-    let condition = format!("{tags}time >= '{start}' AND time < '{stop}'");
-    statement.last_points(&condition, POINTS_PER_SERIES)
-}
-
-/// The condition for the series of a group. `None` if it has no tags, or they would need escapes.
-fn tag_condition(group: &Tags) -> Option<String> {
-    let is_plain = |text: &str| !text.contains(|c: char| c.is_control() || "'\"\\;".contains(c));
-    let test = |(key, value): &(Str, Str)| {
-        (is_plain(key) && is_plain(value)).then(|| format!("\"{key}\" = '{value}'"))
-    };
-    let tests = group.iter().map(test).collect::<Option<Vec<_>>>()?;
-    (!tests.is_empty()).then(|| tests.join(" AND "))
-}
-
-/// Why the range of a query lacks reports of a sampled host.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Absence {
-    /// Its points end at `last`. Until it is overdue, the next ones may just be late.
-    Stopped { last: Time, is_overdue: bool },
-    /// It has come back, or has first appeared, within the range.
-    Returned,
-}
-
-/// What the result of [`last_points`] says about the host of a group.
-pub(super) fn absence(all: &[Series], group: &Tags, range: (Time, Time)) -> Option<Absence> {
-    let (start, end) = range;
-    let mut own = describe(all, range);
-    own.retain(|last| last.has_tags(group));
-    let latest = own.iter().max_by_key(|last| last.time)?;
-    if latest.misses_end_of(range, MISSING_DIVISOR) {
-        let step = latest.next.since(latest.time);
-        let is_overdue = end.since(latest.time).0 > step.0.saturating_mul(MISSED_REPORTS);
-        return Some(Absence::Stopped { last: latest.time, is_overdue });
-    }
-    let mut current = own.iter().filter(|last| last.time >= start);
-    (latest.was_down && current.all(|last| last.was_down)).then_some(Absence::Returned)
-}
-
-struct LastReport<'a> {
-    series: &'a Series,
-    time: Time,
-    /// When its next point was due, if it is sampled.
-    next: Time,
-    is_sampled: bool,
-    /// True if it has come back within the range in doubt.
-    was_down: bool,
-}
-
-impl LastReport<'_> {
-    fn has_tags(&self, tags: &Tags) -> bool {
-        let own = |key: &Str| self.series.tags.get(key).map_or("", |own| own);
-        tags.iter().all(|(key, value)| own(key) == &**value)
-    }
-
-    /// True if the series is sampled, and has stopped reporting before the end of a range, by more
-    /// than its length divided by `divisor`.
-    fn misses_end_of(&self, (start, end): (Time, Time), divisor: i64) -> bool {
-        self.is_sampled && end.since(self.next) > Duration(end.since(start).0 / divisor)
-    }
-}
-
-fn describe(all: &[Series], (start, end): (Time, Time)) -> Vec<LastReport<'_>> {
-    let mut sources = Sources::for_stored_points();
-    let keys = || (1..).map(SeriesKey::from_bits).zip(all);
-    for (key, series) in keys() {
-        let mut points: Vec<_> = series.points.iter().collect();
-        points.sort_by_key(|point| point.time);
-        for point in points {
-            sources.note_stored(key, &series.name, &point.fields, point.time);
-        }
-    }
-    let ungrouped = Group::none();
-    let reports = keys().filter_map(|(key, series)| {
-        let time = series.points.iter().map(|point| point.time).max()?;
-        let source = sources.describe(key, &series.name, &ungrouped)?;
-        let next = time.plus(source.own.cadence().usual_step());
-        // Its oldest point here isn't its first one if the query has left out others.
-        let knows_origin = source.own.has_been_absent() || series.points.len() < POINTS_PER_SERIES;
-        let was_down = knows_origin && source.was_down_within(start, end);
-        Some(LastReport { series, time, next, is_sampled: source.is_sampled, was_down })
-    });
-    reports.collect()
 }

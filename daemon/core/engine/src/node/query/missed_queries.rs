@@ -93,7 +93,7 @@ impl Recovery {
         if was_live && self.max_age.0 > 0 && out.outage(sent).is_some() {
             return Next::Influxdb { tick, check_at: out.now() };
         }
-        latest(schedule, tick, self.last_due(out.now()))
+        schedule.next(tick, self.last_due(out.now())).map_or(Next::Never, Next::At)
     }
 
     /// Begins with the query for `tick` if InfluxDB has been back for long enough.
@@ -120,21 +120,18 @@ impl Recovery {
         out: &mut Out<'_>,
     ) -> Next {
         let now = out.now();
-        if let Some(deadline) = self.deadline.take()
-            && let Some(missed) = schedule.after(tick).filter(|next| *next <= self.last_due(now))
-        {
-            if now < deadline {
-                self.deadline = Some(deadline);
-                return Next::At(missed);
-            }
+        let deadline = self.deadline.take();
+        let Some(next) = schedule.after(tick) else { return Next::Never };
+        if next <= self.last_due(now) && deadline.is_some_and(|deadline| now < deadline) {
+            self.deadline = deadline;
+            return Next::At(next);
+        }
+        let chosen = schedule.unless_too_late(next, self.last_due(now));
+        if chosen > next {
             out.error(format_args!(
-                "skipped the queries since {missed}: InfluxDB is too slow for the task to catch up"
+                "skipped the queries since {next}: InfluxDB is too slow for the task to catch up"
             ));
         }
-        latest(schedule, tick, self.last_due(now))
+        Next::At(chosen)
     }
-}
-
-fn latest(schedule: &Schedule, tick: Time, now: Time) -> Next {
-    schedule.next(tick, now).map_or(Next::Never, Next::At)
 }

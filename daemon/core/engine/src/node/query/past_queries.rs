@@ -5,7 +5,7 @@ use std::ops::Range;
 
 use model::{Batch, Str, Tags, Time};
 
-use super::empty_groups::{self, Absence};
+use super::last_reports::{self, Absence};
 use super::schedule::Schedule;
 use super::select::Select;
 use super::statement::Statement;
@@ -70,13 +70,13 @@ impl PastQueries {
     /// The query that shows whether the host of a group was down in the range for `at`. The group
     /// has had rows at `found`. Returns `None` if the node's query has a subquery.
     pub fn last_points(&self, group: &Tags, found: Time, at: Time) -> Option<Query> {
-        let query = || empty_groups::last_points(&self.statement, [group].into_iter(), found, at);
+        let query = || last_reports::last_points(&self.statement, [group].into_iter(), found, at);
         self.statement.reads_points().then(query)
     }
 
     /// Judges the result of [`Self::last_points`] as a running task does.
     pub fn absence(&self, group: &Tags, at: Time, last_points: &[Series]) -> Option<Absence> {
-        empty_groups::absence(last_points, group, self.statement.range(at))
+        last_reports::absence(last_points, group, self.statement.range(at))
     }
 
     /// Converts the result of the query at `at`. Results must be passed in order. As in a running

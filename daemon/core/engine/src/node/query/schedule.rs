@@ -24,6 +24,10 @@ pub(super) enum Schedule {
 /// The maximum number of missed cron times to walk. After more, the schedule resumes from now.
 const MAX_MISSED: usize = 1_000;
 
+/// How late a run may be before it gives way to a later one. A member that skipped runs whenever it
+/// was briefly busy would have other results than the rest.
+const MAX_DELAY: Duration = Duration::from_secs(60);
+
 impl Schedule {
     /// Parses the original's cron syntax: five fields, optionally followed by a year. With seven
     /// fields, the first is seconds.
@@ -51,8 +55,14 @@ impl Schedule {
         }
     }
 
-    /// Returns the time of the run after `last`. Of several missed runs only the latest is made up,
-    /// so that a slow InfluxDB gets no extra load.
+    /// Returns `tick`, or the latest run that is due if `tick` is more than [`MAX_DELAY`] ago. So the
+    /// results stay recent while InfluxDB is slow.
+    pub(super) fn unless_too_late(&self, tick: Time, now: Time) -> Time {
+        let later = (now.since(tick) > MAX_DELAY).then(|| self.next(tick, now)).flatten();
+        later.filter(|later| *later <= now).unwrap_or(tick)
+    }
+
+    /// Returns the time of the run after `last`, or of the latest one if several are due.
     pub(super) fn next(&self, last: Time, now: Time) -> Option<Time> {
         let mut next = self.after(last)?;
         if let Self::Every { every, .. } = self {

@@ -7,8 +7,9 @@ use model::Duration;
 
 use super::sources::{Sample, samples};
 use super::{Site, point};
-use crate::Settings;
+use crate::tests::levels::compare;
 use crate::tests::ordered_settings;
+use crate::{Agreement, Settings, SnapshotOrigin};
 
 const HIGH: &str = r#"|alert().crit(lambda: "n" > 3)"#;
 const LOW: &str = r#"|alert().crit(lambda: "n" < 4)"#;
@@ -60,6 +61,30 @@ fn the_mean_of_the_last_few_points_of_a_host_changes_no_level() {
     assert_eq!(play((0, 15), 930, 1), [(Critical, 90)], "it's idle while it shuts down");
     assert_eq!(play((15, 25), 2_400, 1), [(Critical, 1_170), (Ok, 1_650)]);
     assert_eq!(play((15, 25), 2_400, 100), [(Critical, 1_170), (Ok, 1_710)], "it lags");
+}
+
+const MEAN: &str = r#"batch|query('SELECT mean(v) AS n FROM d.r.m').period(1m).every(1m).align()
+    .groupBy('host')|alert().crit(lambda: "n" > 6).stateChangesOnly().topic('t')"#;
+
+#[test]
+fn a_copy_of_a_task_that_is_asking_changes_its_levels_at_the_same_time() {
+    let site = Site { moves_while_asking: true, ..Site::start(MEAN, &ordered_settings()) };
+    let site = site.play(&host(1_800, &[(15, 20)], 1), false);
+    assert_eq!(site.sent, [(Critical, 990), (Ok, 1_290)]);
+}
+
+#[test]
+fn a_result_in_doubt_does_not_take_back_what_a_faster_member_has_sent() {
+    let mut site = Site::start(MEAN, &ordered_settings());
+    host(985, &[(15, 20)], 1).chunks(1).for_each(|write| site.write(write));
+    let before = site.bench.snapshot();
+    site.pass_until(990);
+    assert_eq!(site.sent, [(Critical, 990)]);
+
+    site.bench.restore(&before, SnapshotOrigin::Peer);
+    (0..2).for_each(|_| compare(&mut site.bench, Agreement::AfterData));
+    site.pass_until(991);
+    assert_eq!(site.bench.topics.corrections.len(), 0);
 }
 
 #[test]

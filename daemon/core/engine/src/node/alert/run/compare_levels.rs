@@ -126,7 +126,9 @@ impl AlertNode {
 
     #[cold]
     fn correct_differences(&mut self, subject: Subject<'_>, out: &mut Out<'_>) {
-        let Some(mut differences) = self.differences.take() else { return };
+        let Some(mut differences) = self.differences.take_if(|_| !out.has_deferred()) else {
+            return;
+        };
         let is_fed_locally = differences.agreement == Agreement::FedLocally;
         let id = self.evaluator.id(subject.point);
         for topic in self.evaluator.topics() {
