@@ -40,7 +40,7 @@ mod sample;
 pub(crate) mod shift;
 pub(crate) mod sideload;
 mod silent_results;
-mod state_tracking;
+pub(crate) mod state_tracking;
 pub(crate) mod stats;
 pub(crate) mod stream;
 mod transform;

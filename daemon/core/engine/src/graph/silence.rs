@@ -1,5 +1,7 @@
 //! Fires the timers of groups, and passes on what nodes conclude from a lack of points.
 
+use std::ops::Range;
+
 use model::{Duration, Group, Str, Time};
 
 use super::{Graph, Limited, Out, Slot, dispatch, first};
@@ -115,6 +117,24 @@ impl Out<'_> {
     /// The wall-clock time at which the frontier passes an arrival, if there is no outage.
     pub(crate) fn frontier_at(&self, arrival: Time) -> Time {
         arrival.plus(self.context.frontier.lateness())
+    }
+
+    /// When the last member lost InfluxDB in the latest outage.
+    #[inline]
+    pub(crate) fn outage_began(&self) -> Option<Time> {
+        Some(self.context.frontier.outage.as_ref()?.reached_elsewhere)
+    }
+
+    /// See [`crate::Outage::dark_time`].
+    #[inline]
+    pub(crate) fn dark_time(&self, range: Range<Time>) -> Option<Range<Time>> {
+        let always = Time(i64::MIN)..Time(i64::MAX);
+        self.context.frontier.outage.as_ref()?.dark_time(range, always, self.now())
+    }
+
+    /// The same for a node that knows only the points within the range.
+    pub(crate) fn dark_time_within(&self, range: Range<Time>) -> Option<Range<Time>> {
+        self.context.frontier.outage.as_ref()?.dark_time(range.clone(), range, self.now())
     }
 
     /// Replaces the timer of a group: see [`crate::node::RunningNode::pass_silence`].

@@ -28,7 +28,7 @@ mod last_data;
 mod level_tracker;
 mod output_fields;
 mod pending;
-mod repeats;
+pub(super) mod repeats;
 mod resets;
 mod run;
 mod shared_tags;

@@ -156,10 +156,10 @@ impl NodeDefinition for QueryDefinition {
             next = Next::Start;
         }
         let readers = start.plan.silence_readers(start.name);
-        let readers = readers.filter(|_| start.settings.lateness.0 > 0);
+        let readers = readers.filter(|_| start.settings.lateness.0 > 0 && statement.reads_points());
         let summary = statement.summary(start.plan.aggregates_after(start.name));
         Ok(Box::new(QueryNode {
-            empty: EmptyGroups::new(summary.zip(readers)),
+            empty: EmptyGroups::new(&statement, summary, readers),
             joins: start.plan.joins_after(start.name),
             statement,
             schedule,
@@ -286,7 +286,11 @@ impl QueryNode {
             let deferred = out.unconfirmed(distortion, |out| self.emit(batch, out));
             self.empty.add_found(tick, batch, deferred, out);
         }
-        batches[found..].iter().for_each(|batch| out.filled(batch));
+        let distortion = self.empty.distortion_of_fill(tick, &self.statement, out);
+        for batch in &batches[found..] {
+            let deferred = out.unconfirmed(distortion, |out| out.filled(batch));
+            self.empty.add_found(tick, batch, deferred, out);
+        }
         self.notify_joins(tick, out);
         self.empty.handle_result(tick, &self.statement, out);
     }

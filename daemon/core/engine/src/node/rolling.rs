@@ -19,6 +19,7 @@ use model::{Duration, Str};
 use tick::Signature;
 use tick::lambda::{Aggregate, Reduction, rate_period};
 
+pub(crate) use self::group_state::AfterOutage;
 pub(crate) use self::run::RollingNode;
 use super::{NodeDefinition, NodeKind, RunningNode, StartContext};
 use crate::overrides::OverrideTable;
@@ -75,6 +76,15 @@ impl Rolling {
 
     pub(crate) fn has_any(&self, reductions: &[Reduction]) -> bool {
         self.aggregates().any(|aggregate| reductions.contains(&aggregate.reduction))
+    }
+
+    /// The aggregates that are lower if points are missing.
+    pub(crate) fn totals(&self) -> impl Iterator<Item = &Aggregate> {
+        self.aggregates().filter(|one| matches!(one.reduction, Reduction::Count | Reduction::Sum))
+    }
+
+    pub(crate) fn has_only_totals(&self) -> bool {
+        self.totals().count() == self.aggregates().count()
     }
 
     /// True if a group may have an aggregate that it didn't have in `old`.

@@ -4,9 +4,13 @@
 //! While it is true, a duration starts at 0 and a count at 1. Otherwise the field is -1. If the
 //! condition fails, the point is dropped and the state is unchanged. Each batch starts over.
 
+mod sensors;
+
 use model::{Batch, Duration, Str, Time, Value};
 use tick::{ArgType, Lambda, Signature};
 
+use self::sensors::DurationNode;
+pub(crate) use self::sensors::Sensors;
 use super::{Args, NodeDefinition, NodeKind, Property, RunningNode, StartContext, Step, Transform};
 use crate::graph::{Out, Sending};
 use crate::lambda::{EVALUATING, Expected, Expression, FunctionState};
@@ -61,7 +65,12 @@ impl NodeDefinition for StateTracking {
     fn start(&self, start: &StartContext<'_>) -> Result<Box<dyn RunningNode>, String> {
         let condition = Expression::compile(&self.lambda, Expected::Bool, start.settings)?;
         let has_run = start.settings.has_run;
-        Ok(StateNode { condition, name: self.name.clone(), unit: self.unit, has_run }.into_node())
+        let Self { name, unit, lambda } = self;
+        let node = StateNode { condition, name: name.clone(), unit: *unit, has_run, judged: None };
+        Ok(match unit {
+            Some(_) => Box::new(DurationNode::new(node, lambda, start)),
+            None => node.into_node(),
+        })
     }
 
     fn lookback(&self) -> Lookback {
@@ -75,6 +84,12 @@ struct StateNode {
     unit: Option<Duration>,
     /// See [`crate::Settings::has_run`].
     has_run: bool,
+    /// The last result of the condition, until it's taken.
+    judged: Option<bool>,
+}
+
+fn in_units(duration: Duration, unit: Duration) -> Value {
+    Value::Float(duration.0 as f64 / unit.0 as f64)
 }
 
 #[derive(Clone, Default)]
@@ -97,6 +112,7 @@ impl Transform for StateNode {
         let Some(holds) = self.condition.test(point, &mut state.functions, EVALUATING, out) else {
             return Step::Drop;
         };
+        self.judged = Some(holds);
         // A batch may hold a forecast, so its future times are real.
         let time = if state.is_batch { point.time } else { out.plausible(point.time) };
         let (since, count) = state.streak.unwrap_or((time, 0));
@@ -105,7 +121,7 @@ impl Transform for StateNode {
         let is_late = out.timing().is_late() && !state.is_batch;
         let since = if is_late { since.min(time) } else { since };
         let value = match self.unit {
-            Some(unit) if holds => Value::Float(time.since(since).0 as f64 / unit.0 as f64),
+            Some(unit) if holds => in_units(time.since(since), unit),
             Some(_) => Value::Float(-1.0),
             None => Value::Int(if holds { count + 1 } else { -1 }),
         };

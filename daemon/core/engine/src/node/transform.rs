@@ -84,15 +84,21 @@ pub(super) trait Transform: Send + Sized + 'static {
     }
 
     fn into_node(self) -> Box<dyn RunningNode> {
-        let reads_aggregates = self.reads_aggregates();
-        Box::new(TransformNode { transform: self, groups: Groups::default(), reads_aggregates })
+        Box::new(TransformNode::new(self))
     }
 }
 
-struct TransformNode<T: Transform> {
-    transform: T,
-    groups: Groups<T::State>,
+pub(super) struct TransformNode<T: Transform> {
+    pub(super) transform: T,
+    pub(super) groups: Groups<T::State>,
     reads_aggregates: bool,
+}
+
+impl<T: Transform> TransformNode<T> {
+    pub(super) fn new(transform: T) -> Self {
+        let reads_aggregates = transform.reads_aggregates();
+        Self { transform, groups: Groups::default(), reads_aggregates }
+    }
 }
 
 impl<T: Transform> RunningNode for TransformNode<T> {

@@ -3,12 +3,14 @@
 //! A window, a join or an alert does so if the nodes before it pass on the series of the task's input, so
 //! that [`Sources`] describes them. After a `barrier`, the script has decided what silence means.
 
-use model::{Duration, Str};
+use std::collections::BTreeSet;
+
+use model::{Duration, Str, Time};
 use tick::lambda::Reduction;
 
 use super::first_window::levels_met_by_zero;
 use super::tags::condition_of;
-use super::{Link, Plan, PlannedNode};
+use super::{Link, Lookback, Plan, PlannedNode};
 use crate::group::Grouping;
 use crate::node::Edge;
 use crate::node::alert::Alert;
@@ -18,7 +20,7 @@ use crate::node::join::Join;
 use crate::node::query::QueryDefinition;
 use crate::node::rolling::Rolling;
 use crate::node::shift::Shift;
-use crate::source::Sources;
+use crate::source::{Description, Sources};
 use crate::task::Settings;
 
 /// The nodes whose result holds for as long as the value of their point does.
@@ -40,8 +42,17 @@ const OUTPUTS: [&str; 4] = ["alert", "influxdb_out", "http_post", "log"];
 pub(crate) struct AlertSilence {
     /// True if its last point stays valid until the next one, so that `.for()` can run.
     pub(crate) holds_values: bool,
+    /// True if a filter may reject the point that ends a value.
+    pub(crate) has_filter: bool,
     /// See [`Plan::time_precision`].
     pub(crate) precision: Duration,
+}
+
+impl AlertSilence {
+    /// True if a point that the node hasn't had may have ended a value between these times.
+    pub(crate) fn may_have_ended(self, source: Description<'_>, since: Time, until: Time) -> bool {
+        self.has_filter && !source.own.is_silent_between(since.plus(self.precision), until)
+    }
 }
 
 /// How a window closes without points.
@@ -89,6 +100,7 @@ impl Plan {
             self.alert_silence_of(node).is_some()
                 || self.closes_without_points(node)
                 || self.rolls_over_series(node)
+                || self.streak_silence(&node.name).is_some()
         };
         (lateness.0 > 0 && self.nodes.iter().any(has_timers)).then(|| {
             let timed = self.nodes.iter().filter(|node| has_timers(node));
@@ -113,13 +125,35 @@ impl Plan {
 
     fn alert_silence_of(&self, node: &PlannedNode) -> Option<AlertSilence> {
         node.get::<Alert>().filter(|alert| alert.longest_wait().0 > 0)?;
+        self.value_silence(node)
+    }
+
+    fn value_silence(&self, node: &PlannedNode) -> Option<AlertSilence> {
         let holds = |before: &PlannedNode| {
             HOLDING.contains(&before.kind.label) && !before.has_stateful_lambda
         };
         self.follows_series(node).then(|| AlertSilence {
             holds_values: !node.has_stateful_lambda && self.chain_before(node).all(holds),
+            has_filter: self.chain_before(node).any(|before| condition_of(before).is_some()),
             precision: self.time_precision(&node.name),
         })
+    }
+
+    /// For a `stateDuration` whose last point may hold: the durations at which an alert after it may
+    /// change its level, in order.
+    pub(crate) fn streak_silence(&self, name: &str) -> Option<(AlertSilence, Box<[Duration]>)> {
+        let node = self.node_named(name)?;
+        let Lookback::Streak { field, unit: Some(unit) } = node.definition.lookback() else {
+            return None;
+        };
+        let silence = self.value_silence(node).filter(|silence| silence.holds_values)?;
+        self.silence_readers(name)?;
+        let thresholds = self.all::<Alert>().flat_map(|alert| alert.thresholds(&field));
+        let reached = thresholds.filter(|limit| *limit > 0.0).map(|limit| limit * unit.0 as f64);
+        // A condition with `>` is met a moment later.
+        let steps: BTreeSet<_> =
+            reached.flat_map(|at| [at, at + 1e9]).map(|at| Duration(at.ceil() as i64)).collect();
+        (!steps.is_empty()).then(|| (silence, steps.into_iter().collect()))
     }
 
     /// True if this node is an alert whose level depends only on the last value of a sensor, however
@@ -346,7 +380,7 @@ impl Plan {
         if source.get::<QueryDefinition>().is_none() {
             return Some(self.low_totals(node, node.get()?)?.1);
         }
-        Some(levels_met_by_zero(node.get()?, &[]))
+        Some(levels_met_by_zero(node.get()?, &|_| false))
     }
 
     /// Returns `None` if the results of this node for a time without points reach no alert.

@@ -18,6 +18,8 @@ use crate::node::alert::{Repeats, SharedRepeats, WatchedGroups};
 use crate::node::clocks::Clocks;
 use crate::node::join::{Progress, ShortSets};
 use crate::node::query::{CountedGroups, NextQuery, Stop, Undecided};
+use crate::node::rolling::AfterOutage;
+use crate::node::state_tracking::Sensors;
 use crate::node::union::Pace;
 use crate::node::window::{FirstPeriod, Watches};
 use crate::order::{Lag, Laggards};
@@ -53,6 +55,8 @@ versioned! {
     CountedGroups: "counted-groups", [format_20::read_absent];
     Stop: "stop", [format_20::read_absent];
     Undecided: "undecided", [format_20::read_absent];
+    AfterOutage: "after-outage", [format_20::read_absent];
+    Sensors: "state-sensors", [format_20::read_absent];
     Laggards: "laggards", [format_20::read_absent];
     ShortSets: "short-sets", [format_20::read_absent];
     Progress: "join-progress", [format_20::read_absent];

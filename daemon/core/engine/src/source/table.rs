@@ -162,6 +162,11 @@ impl Description<'_> {
         time.plus(self.own.source.delay.max(self.whole.source.delay))
     }
 
+    /// True if the series would have had a point in a time of this length, as far as is known.
+    pub(crate) fn may_report_within(self, range: &Range<Time>) -> bool {
+        !self.is_sampled || range.end.since(range.start) >= self.own.cadence().usual_step()
+    }
+
     /// True if a range lacks reports because the group's host was down, and has come back. That
     /// doesn't apply to a host that pauses so often that no such range would ever be whole.
     pub(crate) fn was_down_within(self, start: Time, end: Time) -> bool {

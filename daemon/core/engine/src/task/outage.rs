@@ -56,13 +56,23 @@ impl Outage {
         self.length(now) >= BLIP
     }
 
-    /// The part of a range in which writers couldn't deliver. Returns `None` if that is too short to
-    /// matter, or if they still can't.
-    pub(crate) fn overlap(&self, range: Range<Time>) -> Option<Range<Time>> {
-        let back = self.resumed.or(self.end).filter(|back| self.has_stopped_writers(*back))?;
-        let (start, end) = (range.start.max(self.reached_elsewhere), range.end.min(back));
-        (end.since(start).0 > range.end.since(range.start).0 / MISSING_DIVISOR)
-            .then_some(start..end)
+    /// A time that has points only if their writers have buffered them. It's the first half of the
+    /// outage, as far as the caller has `known` points, because writes may resume before the member
+    /// notices. Returns `None` if the outage is too small a part of the `range` to matter.
+    pub(crate) fn dark_time(
+        &self,
+        range: Range<Time>,
+        known: Range<Time>,
+        now: Time,
+    ) -> Option<Range<Time>> {
+        let back = self.writers_back(now);
+        let within = |range: &Range<Time>| {
+            let start = range.start.max(self.reached_elsewhere);
+            (start, range.end.min(back).since(start).0)
+        };
+        let matters = within(&range).1 > range.end.since(range.start).0 / MISSING_DIVISOR;
+        let (start, length) = within(&known);
+        (matters && self.has_stopped_writers(back)).then(|| start..start.plus(Duration(length / 2)))
     }
 
     /// When writers could deliver again, or `now` if they still can't.

@@ -7,6 +7,7 @@ mod logs;
 mod queries;
 mod reference;
 mod returns;
+mod sensors;
 mod sources;
 
 use std::collections::BTreeMap;
@@ -141,12 +142,16 @@ impl Site {
             let n = ("n".into(), Value::Float(if is_mean { sum as f64 / count } else { count }));
             let message =
                 (result == ERROR).then(|| ("message".into(), Value::Str("failed".into())));
-            let fields = || message.iter().chain([&n]).cloned().collect();
+            let fields = || -> model::Fields { message.iter().chain([&n]).cloned().collect() };
             let row = |time| BatchPoint { fields: fields(), tags: tags.clone(), time };
+            let raw = |sample: &&Sample| BatchPoint {
+                fields: fields().with("v".into(), Value::Float(sample.value as f64)),
+                ..row(at(sample.time))
+            };
             let points = if is_count || is_mean {
                 vec![row(times[0])]
             } else {
-                found.iter().rev().take(limit).map(|sample| row(at(sample.time))).collect()
+                found.iter().rev().take(limit).map(raw).collect()
             };
             Series { name: name.into(), tags: tags.clone(), points }
         };

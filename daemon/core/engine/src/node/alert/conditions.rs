@@ -3,12 +3,11 @@
 use std::ops::Range;
 
 use alert::Level;
-use model::{Str, Value};
+use model::Str;
 use tick::Lambda;
-use tick::ast::{BinaryOp, Expr, ExprKind};
-use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use super::Alert;
+use super::repeats;
 use crate::graph::Out;
 use crate::lambda::{Expected, Expression, FunctionState, Undecided};
 use crate::message::PointView;
@@ -65,14 +64,6 @@ impl ConditionState {
     }
 }
 
-fn tests_only_equality(condition: &Expr) -> bool {
-    use BinaryOp::{And, Equal, Match, NotEqual, NotMatch, Or};
-    condition.walk().all(|part| match &part.kind {
-        ExprKind::Binary { op, .. } => matches!(op, And | Or | Equal | NotEqual | Match | NotMatch),
-        kind => !matches!(kind, ExprKind::Call(_)),
-    })
-}
-
 impl Conditions {
     /// Compiles the conditions of a node, or of one of its variants.
     pub(super) fn start(alert: &Alert, start: &StartContext<'_>) -> Result<Self, String> {
@@ -99,24 +90,20 @@ impl Conditions {
         }
         let mut all = conditions.enter.iter().chain(&conditions.reset).flatten();
         conditions.has_counters = all.any(|condition| condition.has_counters());
-        if alert.conditions.iter().flatten().all(|lambda| tests_only_equality(&lambda.expr)) {
+        if alert
+            .conditions
+            .iter()
+            .flatten()
+            .all(|lambda| repeats::tests_only_equality(&lambda.expr))
+        {
             conditions.state_names = conditions.references().cloned().collect();
         }
         Ok(conditions)
     }
 
-    /// A hash of the point's values, if the conditions take them for states such as `idle` and
-    /// `fault`. It's zero for measurements, sentences and paths, which differ all the time in a log,
-    /// too.
+    /// See [`repeats::state_of`].
     pub(super) fn state_of(&self, point: PointView<'_>) -> u16 {
-        let values = self.state_names.iter().filter_map(|name| point.fields.get(name));
-        let hash = values.fold(0, |seed, value| match value {
-            Value::Str(text) if text.contains('/') || text.matches(' ').count() > 1 => seed,
-            Value::Str(text) => xxh3_64_with_seed(text.as_bytes(), seed),
-            Value::Bool(flag) => xxh3_64_with_seed(&[u8::from(*flag)], seed),
-            number => xxh3_64_with_seed(&number.as_float().unwrap_or(0.0).to_le_bytes(), seed),
-        });
-        hash as u16
+        repeats::state_of(&self.state_names, point)
     }
 
     /// The fields and tags that the conditions refer to, highest level first, with repetitions.

@@ -5,9 +5,12 @@
 //! sensor does so only in its heartbeats, or once after a retransmission or a reconnect.
 
 use alert::Level;
-use model::{Duration, Time};
+use model::{Duration, Str, Time, Value};
+use tick::ast::{BinaryOp, Expr, ExprKind};
+use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use super::pending::seconds;
+use crate::message::PointView;
 use crate::snapshot::codec::codec;
 use crate::source::{Description, MISSED_REPORTS};
 
@@ -54,7 +57,7 @@ pub(crate) struct Repeats {
     pub(crate) points: u8,
     /// Positive if repeats outweigh changes and heartbeats, as they do in a log.
     pub(crate) doubt: i8,
-    /// The [state](super::conditions::Conditions::state_of) of the last point.
+    /// The [state](state_of) of the last point.
     pub(crate) state: u16,
 }
 
@@ -114,7 +117,13 @@ impl Repeats {
     }
 
     /// Records the level that the conditions have given to a point, and its state.
-    pub(super) fn add(&mut self, level: Level, state: u16, time: Time, shared: &mut SharedRepeats) {
+    pub(in crate::node) fn add(
+        &mut self,
+        level: Level,
+        state: u16,
+        time: Time,
+        shared: &mut SharedRepeats,
+    ) {
         let time = seconds(time.0);
         let weight = if self.points == 0 {
             self.points = 1;
@@ -184,7 +193,7 @@ impl Repeats {
     }
 
     /// True if the last level holds until the next point.
-    pub(super) fn holds(&self, shared: SharedRepeats, source: Description<'_>) -> bool {
+    pub(in crate::node) fn holds(&self, shared: SharedRepeats, source: Description<'_>) -> bool {
         // Regular steps prove nothing without repeats, and are expected with a heartbeat. A series
         // with too few steps goes by those of the others, and so by their repeats.
         let is_host = if source.own.cadence().is_sampled() || source.whole.cadence().is_sampled() {
@@ -209,4 +218,27 @@ impl Repeats {
     fn is_undoubted(&self, shared: SharedRepeats) -> bool {
         self.doubt == MIN_DOUBT || (self.doubt <= 0 && !shared.are_logs())
     }
+}
+
+/// True if a condition takes its values for [states](state_of).
+pub(in crate::node) fn tests_only_equality(condition: &Expr) -> bool {
+    use BinaryOp::{And, Equal, Match, NotEqual, NotMatch, Or};
+    condition.walk().all(|part| match &part.kind {
+        ExprKind::Binary { op, .. } => matches!(op, And | Or | Equal | NotEqual | Match | NotMatch),
+        kind => !matches!(kind, ExprKind::Call(_)),
+    })
+}
+
+/// A hash of the point's values with these names, which stand for states such as `idle` and
+/// `fault`. It's zero for measurements, sentences and paths, which differ all the time in a log,
+/// too.
+pub(in crate::node) fn state_of(names: &[Str], point: PointView<'_>) -> u16 {
+    let values = names.iter().filter_map(|name| point.fields.get(name));
+    let hash = values.fold(0, |seed, value| match value {
+        Value::Str(text) if text.contains('/') || text.matches(' ').count() > 1 => seed,
+        Value::Str(text) => xxh3_64_with_seed(text.as_bytes(), seed),
+        Value::Bool(flag) => xxh3_64_with_seed(&[u8::from(*flag)], seed),
+        number => xxh3_64_with_seed(&number.as_float().unwrap_or(0.0).to_le_bytes(), seed),
+    });
+    hash as u16
 }

@@ -57,7 +57,11 @@ impl AggregateNode {
         out: &mut Out<'_>,
     ) {
         let aggregator = &self.aggregator;
-        let outcome = compute(aggregator, out);
+        // A later `count` of the distinct values needs the empty batch for its zero.
+        let outcome = compute(aggregator, out).or_else(|| {
+            let is_distinct = matches!(aggregator.function, Aggregate::Distinct);
+            (is_distinct && out.is_silence()).then(|| Outcome::Many(Vec::new()))
+        });
         // A forecast from the first few points would turn any noise into a steep trend. It is
         // computed all the same, so that errors in its input are reported.
         if matches!(aggregator.function, Aggregate::Forecast { .. }) && out.is_partial() {

@@ -9,6 +9,8 @@
 //! An InfluxDB outage lowers totals too, unless the writers buffer their points. So if the range has
 //! had one, the node begins by asking for any point of that time.
 
+use std::ops::Range;
+
 use model::{Batch, Duration, Fields, Group, Str, Time, Value};
 
 use super::last_reports::{LastReport, describe, last_points};
@@ -23,8 +25,8 @@ use crate::snapshot::codec::codec;
 /// The most groups that one query asks about.
 const MAX_ASKED: usize = 100;
 
-/// The most groups with rows that the node asks about after one result. The rows of the others count
-/// as they are.
+/// The most groups whose hosts the node asks about after one result. The rows of the others count as
+/// they are.
 const MAX_UNCONFIRMED: usize = 10 * MAX_ASKED;
 
 /// A group that has had no rows for this long is forgotten.
@@ -129,16 +131,31 @@ enum Stage {
 }
 
 pub(super) struct EmptyGroups {
-    /// `None` if the node takes all results as they are.
+    /// `None` if the node doesn't ask about hosts.
     rule: Option<(Summary, SilenceReaders)>,
+    /// False if the node takes all results as they are.
+    has_readers: bool,
+    /// See [`Statement::is_lowered_by_gaps`].
+    is_lowered_by_gaps: bool,
     pub(super) counted: CountedGroups,
     suspects: Vec<Suspect>,
     question: Option<Question>,
 }
 
 impl EmptyGroups {
-    pub(super) fn new(rule: Option<(Summary, SilenceReaders)>) -> Self {
-        Self { rule, counted: CountedGroups::default(), suspects: Vec::new(), question: None }
+    pub(super) fn new(
+        statement: &Statement,
+        summary: Option<Summary>,
+        readers: Option<SilenceReaders>,
+    ) -> Self {
+        Self {
+            rule: summary.filter(|summary| statement.depends_on_hosts(*summary)).zip(readers),
+            has_readers: readers.is_some(),
+            is_lowered_by_gaps: statement.is_lowered_by_gaps(summary),
+            counted: CountedGroups::default(),
+            suspects: Vec::new(),
+            question: None,
+        }
     }
 
     /// Returns `None` if the group's rows in the query at `tick` count as they are. Without groups,
@@ -150,20 +167,23 @@ impl EmptyGroups {
         statement: &Statement,
         out: &Out<'_>,
     ) -> Option<Distortion> {
-        let (summary, _) = self.rule.filter(|_| out.acts_on_silence())?;
-        if self.outage_within(statement.range(tick), out).is_some() {
-            return Some(Distortion::Outage);
-        }
-        (summary.has_zero() || !group.tags().is_empty()).then(|| summary.distortion())
+        let of_outage = self.distortion_of_fill(tick, statement, out);
+        of_outage.filter(|_| self.is_lowered_by_gaps).or_else(|| {
+            let (summary, _) = self.rule.filter(|_| out.acts_on_silence())?;
+            (summary.has_zero() || !group.tags().is_empty()).then(|| summary.distortion())
+        })
     }
 
-    /// The first half of an outage that may have lowered the totals of a range. InfluxDB may be back
-    /// before the member notices, so the points of the second half prove nothing.
-    fn outage_within(&self, (start, end): (Time, Time), out: &Out<'_>) -> Option<(Time, Time)> {
-        self.rule.filter(|(summary, _)| *summary != Summary::Average)?;
-        let outage = out.outage(start).filter(|outage| outage.overlap(start..end).is_some())?;
-        let (since, until) = (outage.reached_elsewhere, outage.resumed.or(outage.end)?);
-        Some((since, since.plus(Duration(until.since(since).0 / 2))))
+    /// The same for the rows that a group without points gets from `fill`.
+    pub(super) fn distortion_of_fill(
+        &self,
+        tick: Time,
+        statement: &Statement,
+        out: &Out<'_>,
+    ) -> Option<Distortion> {
+        dark_time(tick, statement, out)
+            .filter(|_| self.has_readers && out.acts_on_silence())
+            .map(|_| Distortion::Outage)
     }
 
     /// True if the node's open request is one for [`Self::handle_answer`].
@@ -195,7 +215,12 @@ impl EmptyGroups {
         deferred: Vec<Deferred>,
         out: &mut Out<'_>,
     ) {
-        let Some((row, (summary, _))) = batch.points.last().zip(self.rule) else { return };
+        let Some((row, (summary, _))) = batch.points.last().zip(self.rule) else {
+            let is_suspect = !deferred.is_empty();
+            self.suspects
+                .extend(is_suspect.then(|| Suspect { group: batch.group.clone(), deferred }));
+            return;
+        };
         let groups = &mut self.counted.groups;
         if deferred.is_empty() && !summary.has_zero() {
             groups.remove(&batch.group);
@@ -216,9 +241,8 @@ impl EmptyGroups {
         counted.asked = tick;
         counted.zero_since = None;
 
-        if deferred.is_empty() || self.suspects.len() >= MAX_UNCONFIRMED {
+        if deferred.is_empty() {
             counted.stop = Stop::default();
-            out.confirm(&deferred);
         } else {
             self.suspects.push(Suspect { group: batch.group.clone(), deferred });
         }
@@ -226,8 +250,7 @@ impl EmptyGroups {
 
     /// Call this once all rows of the query at `tick` have been added.
     pub(super) fn handle_result(&mut self, tick: Time, statement: &Statement, out: &mut Out<'_>) {
-        let Some(rule) = self.rule else { return };
-        if out.acts_on_silence() {
+        if let Some(rule) = self.rule.filter(|_| out.acts_on_silence()) {
             self.add_missing(tick, rule, statement, out);
         }
         self.ask_about(tick, statement, out);
@@ -235,10 +258,11 @@ impl EmptyGroups {
 
     pub(super) fn ask_about(&mut self, tick: Time, statement: &Statement, out: &mut Out<'_>) {
         let question = Question { tick, sending: out.sending(), stage: Stage::LastPoints };
-        match self.outage_within(statement.range(tick), out) {
-            Some((since, until)) if !self.suspects.is_empty() => {
+        let may_be_lowered = self.rule.is_none() || self.is_lowered_by_gaps;
+        match dark_time(tick, statement, out) {
+            Some(Range { start, end }) if may_be_lowered && !self.suspects.is_empty() => {
                 self.question = Some(Question { stage: Stage::Outage, ..question });
-                let condition = format!("time >= '{since}' AND time < '{until}'");
+                let condition = format!("time >= '{start}' AND time < '{end}'");
                 out.request(NodeRequest::Query(Box::new(statement.last_points(&condition, 1))));
             }
             _ => self.ask(question, statement, out),
@@ -273,6 +297,8 @@ impl EmptyGroups {
     }
 
     fn ask(&mut self, question: Question, statement: &Statement, out: &mut Out<'_>) {
+        let limit = if self.rule.is_some() { MAX_UNCONFIRMED } else { 0 };
+        self.confirm_from(limit, question, out);
         let groups = || self.suspects.iter().take(MAX_ASKED).map(|suspect| &suspect.group);
         let mut first = None;
         for group in groups() {
@@ -325,10 +351,16 @@ impl EmptyGroups {
 
     /// Lets the rows count as they are, because the open question gets no answer.
     pub(super) fn give_up(&mut self, out: &mut Out<'_>) {
-        let Some(Question { tick, sending, .. }) = self.question.take() else { return };
-        out.set_scheduled(tick);
-        for Suspect { deferred, .. } in self.suspects.drain(..) {
-            out.with_sending(sending, |out| out.confirm(&deferred));
+        if let Some(question) = self.question.take() {
+            self.confirm_from(0, question, out);
+        }
+    }
+
+    /// Lets the rows of all suspects from this index on count as they are.
+    fn confirm_from(&mut self, first: usize, question: Question, out: &mut Out<'_>) {
+        for Suspect { deferred, .. } in self.suspects.drain(first.min(self.suspects.len())..) {
+            out.set_scheduled(question.tick);
+            out.with_sending(question.sending, |out| out.confirm(&deferred));
         }
     }
 
@@ -386,4 +418,10 @@ impl EmptyGroups {
             self.counted.groups.remove(group);
         }
     }
+}
+
+/// See [`crate::Outage::dark_time`].
+fn dark_time(tick: Time, statement: &Statement, out: &Out<'_>) -> Option<Range<Time>> {
+    let (start, end) = statement.range(tick);
+    out.dark_time(start..end)
 }

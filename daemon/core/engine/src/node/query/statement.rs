@@ -161,10 +161,13 @@ impl Statement {
         series: Vec<Series>,
     ) -> (Vec<Batch>, Result<(), TooLarge>) {
         let mut batches = series.into_iter().map(|series| self.batch(series, tick)).collect();
-        let argument = self.fill.split_once('(').map(|(_, rest)| rest.trim_end_matches(')').trim());
-        let Some(Ok(number)) = argument.map(str::parse) else { return (batches, Ok(())) };
+        let Some(number) = self.fill_number() else { return (batches, Ok(())) };
         let filled = self.fill(number, tick, &mut batches);
         (batches, filled)
+    }
+
+    fn fill_number(&self) -> Option<f64> {
+        self.fill.split_once('(')?.1.trim_end_matches(')').trim().parse().ok()
     }
 
     /// The time for which the query of a recorded batch was scheduled. With `GROUP BY time()`, the
@@ -231,15 +234,22 @@ impl Statement {
         self.batch(Series { name: name.clone(), tags, points: Vec::new() }, tick)
     }
 
-    /// What the statement and the `later` nodes compute. Returns `None` with a `fill` or a subquery,
-    /// and for averages by time, each of which stands for its own interval.
+    /// What the statement and the `later` nodes compute.
     pub(super) fn summary(&self, later: impl Iterator<Item = &'static str>) -> Option<Summary> {
         let own = self.select.summary;
-        let all = own
-            .filter(|own| own.has_zero())
-            .or(later.map(Summary::of_function).fold(own, Ord::max));
-        all.filter(|summary| summary.has_zero() || self.interval.is_none())
-            .filter(|_| self.fill.is_empty() && self.reads_points())
+        own.filter(|own| own.has_zero()).or(later.map(Summary::of_function).fold(own, Ord::max))
+    }
+
+    /// True if a host that stops may distort this summary. A `fill` has decided what that means, and
+    /// each average by time stands for its own interval.
+    pub(super) fn depends_on_hosts(&self, summary: Summary) -> bool {
+        (summary.has_zero() || self.interval.is_none()) && self.fill.is_empty()
+    }
+
+    /// True if a time without points lowers the rows of a group that has other points.
+    pub(super) fn is_lowered_by_gaps(&self, summary: Option<Summary>) -> bool {
+        summary > Some(Summary::Average)
+            || (self.interval.is_some() && self.fill_number().is_some())
     }
 
     /// The earliest time that a batch of the query at `tick` can have.

@@ -12,7 +12,7 @@ const AVERAGE_DIVISOR: i64 = 2;
 pub(super) enum Summary {
     /// A mean, median or percentile, and no total.
     Average,
-    /// A total beside other functions.
+    /// A spread, or a total beside other functions.
     Mixed,
     OnlyCounts,
     /// Only totals, of which one is a sum.
@@ -24,6 +24,7 @@ impl Summary {
         match &*name.to_ascii_lowercase() {
             "count" => Some(Self::OnlyCounts),
             "sum" => Some(Self::WithSums),
+            "spread" => Some(Self::Mixed),
             "mean" | "median" | "percentile" => Some(Self::Average),
             _ => None,
         }

@@ -49,9 +49,31 @@ pub(super) struct GroupState {
     /// The tags that all points have had in common.
     pub(super) shared_tags: Tags,
     pub(super) watch: Option<Box<Watch>>,
+    pub(super) after_outage: AfterOutage,
 }
 
-codec!(GroupState { set, trackers, cadence, run_down_to, step, silent_since, shared_tags, watch });
+codec!(GroupState {
+    set,
+    trackers,
+    cadence,
+    run_down_to,
+    step,
+    silent_since,
+    shared_tags,
+    watch,
+    after_outage
+});
+
+/// The time of a group's first point since an InfluxDB outage began. It may be an earlier outage.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct AfterOutage {
+    pub(super) time: Time,
+}
+
+codec!(
+    #[versioned]
+    AfterOutage { time }
+);
 
 impl GroupState {
     pub(super) fn new(set: usize, trackers: Vec<Tracker>, tags: &Tags) -> Self {
@@ -64,6 +86,7 @@ impl GroupState {
             silent_since: None,
             shared_tags: tags.clone(),
             watch: None,
+            after_outage: AfterOutage::default(),
         }
     }
 

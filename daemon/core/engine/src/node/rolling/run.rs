@@ -35,7 +35,15 @@ pub(super) struct Calculator {
     pub(super) sets: Vec<Vec<Formula>>,
     /// `None` if the task doesn't describe the node's input.
     pub(super) silence: Option<WindowSilence>,
+    /// The longest period of a count or sum.
+    pub(super) total_period: Option<Duration>,
     buffer: Vec<(Str, Value)>,
+}
+
+/// See [`Out::is_short`].
+#[inline]
+pub(super) fn emit(point: &GroupedPoint, is_short: bool, out: &mut Out<'_>) {
+    if is_short { out.with_short(true, |out| out.point(point)) } else { out.point(point) }
 }
 
 impl Calculator {
@@ -75,8 +83,9 @@ impl RollingNode {
             |set: &Vec<_>| set.iter().map(|one| Formula::compile(one, start.settings)).collect();
         let sets = definition.sets.iter().map(compile).collect::<Result<_, String>>()?;
         let silence = start.plan.rolling_silence(start.name).filter(|_| start.lateness().0 > 0);
+        let total_period = definition.totals().map(|total| total.period).max();
         Ok(Self {
-            calculator: Calculator { definition, sets, silence, buffer: Vec::new() },
+            calculator: Calculator { definition, sets, silence, total_period, buffer: Vec::new() },
             groups: Groups::default(),
             started: BTreeMap::new(),
             waiting: Vec::new(),
@@ -158,7 +167,8 @@ impl RollingNode {
             if self.calculator.definition.is_inner && (is_followed || waiting.peek().is_some()) {
                 out.announce_peer();
             }
-            out.point(&point.with(result));
+            let is_short = self.calculator.lacks_outage(state, &point, state.newest(), out);
+            emit(&point.with(result), is_short, out);
         }
     }
 }
@@ -182,6 +192,7 @@ impl RunningNode for RollingNode {
         let (state, calculator) = self.state_of(view, out);
         if time > state.newest() {
             calculator.run_down_before(state, time, out);
+            calculator.note_return(state, time, out);
             state.advance(&calculator.sets[state.set], time, calculator.describe(point, out));
         }
         if !state.add(&calculator.sets[state.set], view, time, out) {
@@ -197,13 +208,14 @@ impl RunningNode for RollingNode {
         }
 
         let result = calculator.with_results(state, view, time);
+        let is_short = calculator.lacks_outage(state, point, state.newest(), out);
         if time == state.newest() {
             calculator.watch(state, point, out);
         }
         if !self.waiting.is_empty() {
             self.pass_waiting(true, out);
         }
-        out.point(&point.with(result));
+        emit(&point.with(result), is_short, out);
     }
 
     /// Batches may overlap, so only the rows after the previous batch are added.

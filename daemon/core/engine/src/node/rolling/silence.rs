@@ -48,6 +48,33 @@ impl Calculator {
         out.sources()?.describe(series, &point.point.name, &point.group)
     }
 
+    /// Call this before a group moves on to a later time.
+    #[inline]
+    pub(super) fn note_return(&self, state: &mut GroupState, time: Time, out: &Out<'_>) {
+        if self.total_period.is_some()
+            && out.outage_began().is_some_and(|began| state.newest() < began)
+        {
+            state.after_outage.time = time;
+        }
+    }
+
+    /// True if the totals for this time have no point from an InfluxDB outage, so that the writer
+    /// seems not to have buffered them.
+    #[inline]
+    pub(super) fn lacks_outage(
+        &self,
+        state: &GroupState,
+        point: &GroupedPoint,
+        time: Time,
+        out: &Out<'_>,
+    ) -> bool {
+        let dark = self.total_period.and_then(|period| out.dark_time(time.minus(period)..time));
+        dark.is_some_and(|dark| {
+            (state.newest() < dark.start || state.after_outage.time >= dark.end)
+                && self.describe(point, out).is_some_and(|source| source.may_report_within(&dark))
+        })
+    }
+
     /// Call this when the newest point of a group has been passed on.
     #[inline]
     pub(super) fn watch(&self, state: &mut GroupState, point: &GroupedPoint, out: &mut Out<'_>) {
@@ -150,10 +177,13 @@ impl Calculator {
         let has_others = self.describe(&watch.point, out).is_some_and(|source| {
             source.is_sampled && source.whole.resumed() < time && time <= source.whole.reported
         });
-        out.silence_with(has_others, |out| out.point(&watch.point.with(point)));
+        let is_short = self.lacks_outage(state, &watch.point, time, out);
+        let point = watch.point.with(point);
+        out.silence_with(has_others, |out| super::run::emit(&point, is_short, out));
 
         let mut all = state.trackers.iter().zip(&self.sets[state.set]);
         if all.all(|(tracker, formula)| tracker.buckets.is_empty_at(time, formula.aggregate.period))
+            && !is_short
         {
             watch.emptied.get_or_insert(time);
         }

@@ -87,22 +87,19 @@ pub(super) fn was_down(
     })
 }
 
-/// True if a window has no `points` from an InfluxDB outage within it, so that their writers seem not
-/// to have buffered them. Writes may resume before the member notices, so it goes by the first half.
-/// That must be long enough for a sample of the `series`.
+/// True if a window has no `points` from an InfluxDB outage within it, so that the writer of the
+/// `series` seems not to have buffered them.
 pub(super) fn lacks_outage(
     points: &impl Held,
     window: Range<Time>,
     (series, name, group): (Option<SeriesKey>, &Str, &Group),
     out: &Out<'_>,
 ) -> bool {
-    let outage = out.outage(window.start);
-    outage.and_then(|outage| outage.overlap(window)).is_some_and(|Range { start, end }| {
-        let half = Duration(end.since(start).0 / 2);
+    out.dark_time_within(window).is_some_and(|dark| {
         let source = series.and_then(|series| out.sources()?.describe(series, name, group));
-        source.is_some_and(|source| !source.is_sampled || half >= source.own.cadence().usual_step())
-            && points.count_old(|time| time < start)
-                == points.count_old(|time| time < start.plus(half))
+        source.is_some_and(|source| source.may_report_within(&dark))
+            && points.count_old(|time| time < dark.start)
+                == points.count_old(|time| time < dark.end)
     })
 }
 
@@ -207,9 +204,6 @@ impl<H: Held> TimeWindow<H> {
         points.drop_oldest(points.count_old(|time| time < start));
         let is_empty = points.count() == 0;
         watch.closed = Some(tmax);
-        if is_empty {
-            watch.emptied.get_or_insert(tmax);
-        }
 
         let own_filling = self.clocks.filling(group, start);
         let is_full = self.is_full
@@ -222,6 +216,9 @@ impl<H: Held> TimeWindow<H> {
                     (Some(watch.series), &buffer.name, group),
                     out,
                 ));
+        if is_empty && !is_short {
+            watch.emptied.get_or_insert(tmax);
+        }
         let filling = own_filling.unwrap_or(Filling {
             is_partial: !is_full,
             is_short,

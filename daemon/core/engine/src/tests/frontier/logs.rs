@@ -95,6 +95,14 @@ fn a_burst_completes_for_while_it_stays_in_the_window() {
 }
 
 #[test]
+fn a_count_of_distinct_values_recovers_when_the_log_falls_silent() {
+    let script = r#"stream|from().groupBy('host')|window().period(1m).every(1m).align()
+        |distinct('v')|count('distinct')|alert().crit(lambda: "count" > 3)"#;
+    let burst = [2, 3, 20, 24, 51].map(|time| point(time, time + 1, time));
+    assert_eq!(play(script, &burst), [(Critical, 91), (Ok, 151)]);
+}
+
+#[test]
 fn a_join_gets_the_errors_for_as_long_as_they_stay_in_the_window() {
     let ratio = format!(
         r#"stream|from().groupBy('host').where(lambda: "v" > 5){COUNT}
@@ -110,20 +118,55 @@ fn a_join_gets_the_errors_for_as_long_as_they_stay_in_the_window() {
 #[test]
 fn a_count_that_an_outage_has_lowered_does_not_fire() {
     let outage = 610..790;
-    for grouping in ["", "'host'"] {
-        let play = |pause: std::ops::Range<i64>| {
-            let script = format!(
-                r#"stream|from().groupBy({grouping}){COUNT}|alert().crit(lambda: "n" < 15)
-                   .stateChangesOnly().topic('t')"#
-            );
+    let window = format!(r#"{COUNT}|alert().crit(lambda: "n" < 15)"#);
+    let rolling = r#"|alert().crit(lambda: countOver("v", 5m) < 15)"#;
+    let named = r#"|eval(lambda: sumOver("v", 5m)).as('n')|alert().crit(lambda: "n" < 15)"#;
+    for rule in [&window, rolling, named] {
+        let play = |grouping: &str, lost: std::ops::Range<i64>, pause: std::ops::Range<i64>| {
+            let script =
+                format!("stream|from().groupBy({grouping}){rule}.stateChangesOnly().topic('t')");
             let mut site =
                 Site { outage: outage.clone(), ..Site::start(&script, &ordered_settings()) };
-            let times =
-                steady(2_400).filter(|time| !outage.contains(time) && !pause.contains(time));
-            lines(times, 1).chunks(1).for_each(|write| site.write(write));
+            for time in steady(2_400).filter(|time| !lost.contains(time) && !pause.contains(time)) {
+                let arrival = if outage.contains(&time) { outage.end } else { time + 1 };
+                site.write(&[point(time, arrival, 1)]);
+            }
+            site.pass_until(2_400);
             site.sent.iter().map(|(level, _)| *level).collect::<Vec<_>>()
         };
-        assert_eq!(play(0..0), [], "{grouping}");
-        assert_eq!(play(1_210..1_390), [Critical, Ok], "{grouping}");
+        for grouping in ["", "'host'"] {
+            let play = |lost, pause| play(grouping, lost, pause);
+            assert_eq!(play(outage.clone(), 0..0), [], "{grouping}{rule}");
+            assert_eq!(play(outage.clone(), 1_210..1_390), [Critical, Ok], "{grouping}{rule}");
+            assert_eq!(play(0..0, 700..880), [Critical, Ok], "{grouping}{rule}: it buffers");
+        }
+        assert_eq!(play("", outage.clone(), 610..2_400), [Critical], "{rule}: it never returns");
+    }
+}
+
+#[test]
+fn buffered_points_from_the_end_of_an_outage_let_a_low_count_fire_at_once() {
+    let script = format!(r#"stream|from(){COUNT}|alert().crit(lambda: "n" < 10).topic('t')"#);
+    let mut site = Site { outage: 610..790, ..Site::start(&script, &ordered_settings()) };
+    for time in steady(800) {
+        site.write(&[point(time, if time < 610 { time + 1 } else { time.max(790) }, 1)]);
+    }
+    site.pass_until(2_000);
+    let (_, first) = &site.bench.topics.raised[0];
+    assert_eq!((first.level, first.time), (Critical, super::at(1_020)));
+}
+
+#[test]
+fn an_outage_delays_no_other_condition_beside_a_rolling_count() {
+    for condition in [
+        r#"countOver("v", 5m) > 0 AND "v" > 5"#,
+        r#"countOver("v", 5m) > 99 OR 10 - "v" < 5"#,
+        r#"countOver("v", 5m) > 99 OR "v" != 1"#,
+    ] {
+        let script = format!("stream|from()|alert().crit(lambda: {condition}).topic('t')");
+        let mut site = Site { outage: 610..790, ..Site::start(&script, &ordered_settings()) };
+        lines(steady(610), 1).chunks(1).for_each(|write| site.write(write));
+        site.write(&lines([800], 9));
+        assert!(matches!(site.sent[..], [(Critical, 801)]), "{condition}: {:?}", site.sent);
     }
 }

@@ -147,7 +147,7 @@ fn points_that_an_outage_has_lost_cause_neither_a_page_nor_a_recovery() {
             |time: &i64| !pause.contains(time) && (is_buffered || !outage.contains(time));
         times.filter(is_stored).map(|time| point(time, arrival(time), 9)).collect::<Vec<_>>()
     };
-    for grouping in ["", ".groupBy('host')"] {
+    for grouping in ["", ".groupBy('host')", ".fill(0)", ".groupBy('host').fill(0)"] {
         let play = |alert, samples: &[Sample]| {
             let script = format!(
                 "batch|query('SELECT count(v) AS n FROM d.r.m').period(1m).every(1m).align()
@@ -163,6 +163,26 @@ fn points_that_an_outage_has_lost_cause_neither_a_page_nor_a_recovery() {
         assert_eq!(play(LOW, &lines(670..720, true)), [Critical, Ok], "{grouping}: it buffers");
         assert_eq!(play(LOW, &lines(910..960, false)), [Critical, Ok], "{grouping}: afterwards");
     }
+}
+
+#[test]
+fn an_outage_lowers_the_spread_of_a_counter_but_delays_no_last_value() {
+    let play = |nodes: &str, value: fn(i64) -> i64| {
+        let script = format!(
+            r#"batch|query('SELECT n FROM d.r.m').period(5m).every(1m).align().groupBy('host')
+               {nodes}.stateChangesOnly().topic('t')"#
+        );
+        let settings = Settings { catch_up: Duration::from_secs(3_600), ..ordered_settings() };
+        let mut site = Site { outage: 610..790, ..Site::start(&script, &settings) };
+        for time in (0..1_500).step_by(10).filter(|time| !(610..790).contains(time)) {
+            site.write(&[point(time, time + 1, value(time))]);
+        }
+        site.sent
+    };
+    let spread = r#"|spread('v').as('n')|alert().crit(lambda: "n" < 200 AND unixNano("time") > 1800000300000000000)"#;
+    assert_eq!(play(spread, |time| time), []);
+    let last = r#".fill(0)|last('v').as('n')|alert().crit(lambda: "n" < 5)"#;
+    assert_eq!(play(last, |time| if time < 700 { 9 } else { 1 }), [(Critical, 870)]);
 }
 
 fn start_raw(nodes: &str, settings: &Settings) -> Site {

@@ -138,9 +138,7 @@ impl Evaluator {
 
         let (next, _) = self.next_due(&tracked.slot)?;
         let time = next.point.time;
-        // A filter may have rejected the point that has ended the condition.
-        if !is_kept && !source.own.is_silent_between(held.point.time.plus(silence.precision), time)
-        {
+        if !is_kept && silence.may_have_ended(source, held.point.time, time) {
             return None;
         }
         let overdue = source.own.cadence().overdue_at().max(source.whole.cadence().overdue_at());
