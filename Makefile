@@ -73,7 +73,7 @@ demo: ## run a three-member demo until Ctrl-C; EXIT=1 exits after its checks; IN
 .PHONY: demo-arm64
 demo-arm64: cross-compiler ## run the demo with the cross-compiled arm64 binaries, under QEMU
 	@e2e/install/packages.sh qemu-user-static
-	@programs=$$(release/programs.sh arm64); e2e/demo/demo.py --programs "$$(e2e/emulated.sh "$$programs")" --exit
+	@programs=$$(release/programs.sh arm64); e2e/demo/demo.py --programs "$$(e2e/wrappers/emulated.sh "$$programs")" --exit
 
 .PHONY: kube-demo
 kube-demo: $(if $(KUBECONFIG),,programs) ## run a demo of the operator on a local one-node Kubernetes cluster, or on the cluster in KUBECONFIG
@@ -85,11 +85,11 @@ test: ## run the tests that need only Rust, a C compiler and Python
 
 .PHONY: lint
 lint: ## check formatting and run the linters
-	@e2e/test_all.sh lint
+	@e2e/run/test_all.sh lint
 
 .PHONY: test-all
 test-all: static-compiler ## run `test`, the linters, and tests with InfluxDB, injected failures, a browser and Kubernetes; PART=list lists the parts
-	@e2e/test_all.sh $(PART)
+	@e2e/run/test_all.sh $(PART)
 
 .PHONY: deny
 deny: ## check dependencies for known vulnerabilities, licences and sources (deny.toml); needs github.com
@@ -98,11 +98,11 @@ deny: ## check dependencies for known vulnerabilities, licences and sources (den
 
 .PHONY: test-release
 test-release: ## after `make release`: publish to a local registry, and install from it on a real Kubernetes cluster
-	@e2e/release.sh
+	@e2e/run/release.sh
 
 .PHONY: soak
 soak: ## before a release: slow tests, load, injected failures and new seeds; PART=NAME runs one part, PART=list lists them
-	@e2e/soak.sh $(PART)
+	@e2e/run/soak.sh $(PART)
 
 .PHONY: e2e
 e2e: programs ## run the scenarios on a real multi-node Kubernetes cluster, then test the images and the demo
@@ -121,7 +121,7 @@ kube-bench: programs ## benchmark the operator on a real Kubernetes cluster (mem
 
 .PHONY: mutants
 mutants: compiler ## mutation-test deduplication and gossip: the tests must catch 90% of the mutants; PART=1/4 runs every fourth
-	@e2e/mutants.sh $(or $(PART),1/1)
+	@e2e/run/mutants.sh $(or $(PART),1/1)
 
 .PHONY: model
 model: compiler ## check every order in which members are added and removed: up to five minutes per configuration, and 3 GB of memory or more
@@ -129,7 +129,7 @@ model: compiler ## check every order in which members are added and removed: up 
 
 .PHONY: fuzz
 fuzz: compiler ## fuzz every decoder of untrusted input for 10 minutes each; FUZZ_SECONDS=30 for a quick run
-	@e2e/fuzz.sh $(or $(FUZZ_SECONDS),600)
+	@e2e/run/fuzz.sh $(or $(FUZZ_SECONDS),600)
 
 .PHONY: generated
 generated: ## regenerate crds/, schemas/, chart copies, renders and READMEs, sample configuration

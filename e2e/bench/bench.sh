@@ -6,8 +6,8 @@
 # The parts `counts` and `simulated` may share the machine. The others need it for themselves.
 set -uo pipefail
 cd "$(dirname "$0")/../.." || exit
-# shellcheck source=e2e/parts.sh
-source e2e/parts.sh
+# shellcheck source=e2e/run/parts.sh
+source e2e/run/parts.sh
 
 # on_disk SCRIPT [OPTION…]: keeps the data below target, since temporary folders may be in memory.
 on_disk() {

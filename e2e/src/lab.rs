@@ -3,7 +3,8 @@
 //! Each host is a network namespace. A bridge in one more namespace connects them, and the test's
 //! thread enters that one. Anything that the thread starts (receivers, kapacitorctl) can always
 //! reach all hosts, whichever links between them are cut. Any number of labs can run in parallel
-//! with the same addresses. A lab needs root, at least in a user namespace (`e2e/rootless.sh`).
+//! with the same addresses. A lab needs root, at least in a user namespace
+//! (`e2e/wrappers/rootless.sh`).
 
 use std::fmt::Write as _;
 use std::fs::File;
@@ -44,7 +45,10 @@ impl Lab {
     /// dropped.
     pub fn enter(hosts: u8) -> Self {
         let is_root = rustix::process::geteuid().is_root();
-        assert!(is_root, "only root can create networks: run the test with e2e/rootless.sh");
+        assert!(
+            is_root,
+            "only root can create networks: run the test with e2e/wrappers/rootless.sh"
+        );
         delete_leftovers();
         let name =
             format!("{PREFIX}-{}-{}", std::process::id(), NEXT.fetch_add(1, Ordering::Relaxed));

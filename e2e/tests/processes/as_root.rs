@@ -1,5 +1,5 @@
 //! The tests that cut networks and mount small disks. They need root, at least in a user namespace
-//! (`e2e/rootless.sh`). Without it, leave them out with `--skip as_root::`.
+//! (`e2e/wrappers/rootless.sh`). Without it, leave them out with `--skip as_root::`.
 
 mod closed_by_default;
 mod full_disk;

@@ -164,7 +164,7 @@ fn hosts_with_an_old_password_are_a_problem_and_lock_no_one_out() {
     assert!((0..100).any(|guess| write(&format!("host:{guess}")) == 503), "guessing is throttled");
 }
 
-/// Under `e2e/rootless.sh`, root is the only user.
+/// Under `e2e/wrappers/rootless.sh`, root is the only user.
 const NGINX: &str = r#"
 daemon off; master_process off; user root; pid nginx.pid; error_log stderr;
 events {}

@@ -1,5 +1,5 @@
 //! The programs as users run them, with a real InfluxDB where one is needed. These tests need Linux
-//! and the servers of `make setup`; `e2e/processes.sh` runs them.
+//! and the servers of `make setup`; `e2e/run/processes.sh` runs them.
 
 mod alert_order;
 mod alertmanager;

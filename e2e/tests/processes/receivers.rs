@@ -108,7 +108,7 @@ fn every_receiver_without_http_gets_an_alert_once_from_three_members() {
         });
     };
     let conf = directory.join("mosquitto.conf");
-    // Under `e2e/rootless.sh`, root is the only user.
+    // Under `e2e/wrappers/rootless.sh`, root is the only user.
     let text = format!("user root\nlistener 1883 {host}\nallow_anonymous true\nlog_type all\n");
     std::fs::write(&conf, text).expect("written");
     let broker = start(broker, &["-c", &conf.display().to_string()]);

@@ -339,7 +339,7 @@ impl SmallDisk {
         let mounted = mount.output().expect("mount runs");
         assert!(
             mounted.status.success(),
-            "run the test as root or with e2e/rootless.sh: {mounted:?}"
+            "run the test as root or with e2e/wrappers/rootless.sh: {mounted:?}"
         );
         Self(at)
     }

@@ -3,7 +3,7 @@
 # Kubernetes: first with the commands that `make publish` prints, then with the Kustomize base.
 # Also upgrades a cluster from the previous release to these programs. Needs root.
 set -euo pipefail
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/../.."
 . e2e/kube/lib.sh
 version=$(release/version.sh)
 published=target/published-$version
@@ -63,7 +63,7 @@ done
 step "an upgrade from the previous release, and back"
 previous=$(e2e/install/previous_release.sh)
 UPGRADE_FROM=$previous/kapacitord KAPACITOR_PROGRAMS=$work/kapacitor-$version-linux-$(dpkg --print-architecture) \
-    e2e/processes.sh upgrade::
+    e2e/run/processes.sh upgrade::
 
 step "the printed commands"
 bash -e "$work/commands" | tee "$work/output"

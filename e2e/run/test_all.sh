@@ -7,9 +7,9 @@
 # selects with CARGO_BUILD_TARGET. Tests with servers mostly wait, so the parts that only compute run
 # beside them, with a low priority.
 set -uo pipefail
-cd "$(dirname "$0")/.." || exit
-# shellcheck source=e2e/parts.sh
-source e2e/parts.sh
+cd "$(dirname "$0")/../.." || exit
+# shellcheck source=e2e/run/parts.sh
+source e2e/run/parts.sh
 programs=${CARGO_TARGET_DIR:-$PWD/target}/${CARGO_BUILD_TARGET:+$CARGO_BUILD_TARGET/}debug
 
 # Only the first call runs cargo, since a later one would wait for Clippy.
@@ -19,7 +19,7 @@ debug_build() {
     is_built=true
 }
 
-can_cut_networks() { [ "$(id -u)" = 0 ] || e2e/rootless.sh true 2>/dev/null; }
+can_cut_networks() { [ "$(id -u)" = 0 ] || e2e/wrappers/rootless.sh true 2>/dev/null; }
 
 # with_tool TOOL ARGUMENT…: runs a program of e2e/install/tools.sh.
 with_tool() {
@@ -87,9 +87,9 @@ part_processes() {
     packages --tests
     debug_build
     if can_cut_networks; then
-        step e2e/processes.sh
+        step e2e/run/processes.sh
     else
-        step e2e/processes.sh --skip as_root::
+        step e2e/run/processes.sh --skip as_root::
         skip "cut networks and full disks need root or user namespaces"
     fi
 }
@@ -107,9 +107,9 @@ part lint 4 'formats, types, and lints of Rust, Python, JavaScript and workflows
 part_lint() {
     packages python3-venv shellcheck
     step cargo fmt --all --check
-    step e2e/ruff.sh format --check
-    step e2e/ruff.sh check
-    step e2e/check_scripts.sh
+    step e2e/lint/ruff.sh format --check
+    step e2e/lint/ruff.sh check
+    step e2e/lint/check_scripts.sh
     step with_tool actionlint
     # Clippy locks the folder of the build. The parts below need no cargo, and mostly wait.
     background clippy

@@ -3,6 +3,6 @@
 #   ruff.sh format [--check]
 #   ruff.sh check [--fix]
 set -euo pipefail
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/../.."
 e2e/install/python_tools.sh ruff
 exec target/ruff/bin/ruff "$@"

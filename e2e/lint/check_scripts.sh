@@ -5,8 +5,8 @@
 # Covers every file that Git doesn't ignore, committed or not, except Python tests and the files in
 # unchecked-scripts.txt.
 set -euo pipefail
-cd "$(dirname "$0")/.."
-exempt=e2e/unchecked-scripts.txt
+cd "$(dirname "$0")/../.."
+exempt=e2e/lint/unchecked-scripts.txt
 status=0
 
 # A leftover line would exempt the next file of that name.

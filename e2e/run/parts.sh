@@ -1,6 +1,6 @@
 # shellcheck shell=bash
-# What test_all.sh, soak.sh and bench/bench.sh share: named parts, whose steps go on after one has
-# failed.
+# What test_all.sh, soak.sh and ../bench/bench.sh share: named parts, whose steps go on after one
+# has failed.
 # A script declares each part with `part`, defines it as the function part_NAME, and ends with
 # `run_parts "$@"`.
 part_names=()

@@ -2,9 +2,9 @@
 # Runs each fuzz target of daemon/fuzz for SECONDS. A finding fails the run and is saved in
 # target/fuzz/found.
 #
-# e2e/fuzz.sh [SECONDS [TARGET…]]
+# e2e/run/fuzz.sh [SECONDS [TARGET…]]
 set -uo pipefail
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/../.."
 time=${1:-600}
 [ $# -eq 0 ] || shift
 home=$PWD/target/fuzz

@@ -6,9 +6,9 @@
 #     PROGRAMS=DIR     tests these programs instead of building them
 # The parts `seeds` and `slow` may share the machine. The others need it for themselves.
 set -uo pipefail
-cd "$(dirname "$0")/.." || exit
-# shellcheck source=e2e/parts.sh
-source e2e/parts.sh
+cd "$(dirname "$0")/../.." || exit
+# shellcheck source=e2e/run/parts.sh
+source e2e/run/parts.sh
 seed=${SEED:-$(($(date +%s) % 1000000 * 1000))}
 
 part seeds 5 'simulated clusters under random faults, and restarts'
@@ -32,7 +32,7 @@ part_slow() {
     packages influxdb
     step cargo test --quiet --lib -- --ignored three_thousand_hosts_fit long_texts_count
     step env PROPTEST_RNG_SEED="$seed" make --no-print-directory test
-    step env SEEDS=6 e2e/test_all.sh simulated
+    step env SEEDS=6 e2e/run/test_all.sh simulated
     step make demo INFLUX=1 EXIT=1
 }
 
@@ -47,8 +47,8 @@ part_processes() {
     # One test compares the programs with a debug build.
     step cargo build --quiet
     # In twelve minutes of ordinary operation, each of three members restarts twice.
-    step env "${settings[@]}" MINUTES=12 RUST_TEST_THREADS=1 e2e/processes.sh --ignored --skip upgrade::
-    step env "${settings[@]}" KILLS=200 e2e/processes.sh kill_9
+    step env "${settings[@]}" MINUTES=12 RUST_TEST_THREADS=1 e2e/run/processes.sh --ignored --skip upgrade::
+    step env "${settings[@]}" KILLS=200 e2e/run/processes.sh kill_9
 }
 
 part upgrade 4 'upgrades from the last released commit with alerts flowing, and back'
@@ -58,7 +58,7 @@ part_upgrade() {
     local previous
     previous=$(e2e/install/previous_release.sh) || exit
     step env KAPACITOR_PROGRAMS="$programs" UPGRADE_FROM="$previous/kapacitord" \
-        e2e/processes.sh --include-ignored upgrade:: going_back_after_an_upgrade
+        e2e/run/processes.sh --include-ignored upgrade:: going_back_after_an_upgrade
 }
 
 part kubernetes 4 'an upgrade of the CRDs, the operator and the members from that commit; needs root'
