@@ -4,7 +4,8 @@
 mod random;
 mod recovering;
 
-use alert::{HandlerSpec, Inhibit, Position, Reading, sample};
+use alert::{AlertGroup, Body, HandlerSpec, Inhibit, Position, Reading, sample};
+use model::Duration;
 
 use super::*;
 use crate::{Acknowledgement, Selector, Silence};

@@ -7,6 +7,7 @@ use model::{Duration, Time};
 
 use super::candidate::{Candidate, SavedAlert, Situation, WaitReason};
 use super::group::{Group, MAX_LAG};
+use super::timers::check_delay;
 use super::{Facts, ReporterOutput};
 use crate::Policy;
 
@@ -71,7 +72,7 @@ impl Group {
         let waited = waiting
             .map(|candidate| candidate.eligible(policy).plus(policy.wait))
             .filter(|at| *at > facts.now);
-        let waited = waited.min().map(|at| at.max(facts.now.plus(super::check_delay(self))));
+        let waited = waited.min().map(|at| at.max(facts.now.plus(check_delay(self))));
         look_at.into_iter().chain(waited).min()
     }
 
