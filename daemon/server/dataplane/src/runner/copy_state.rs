@@ -19,10 +19,11 @@ use tokio::task::{JoinSet, block_in_place};
 use tokio::time::timeout;
 
 use super::booting::Booting;
+use super::compile::start_task;
 use super::disabled::KEPT_FOR;
 use super::udf::{Agent, Wake};
 use super::workers::{Job, Need, RunningTask, StartSupplier, Supply};
-use super::{Occasion, Runner, TaskHandle, start_task};
+use super::{Occasion, Runner, TaskHandle};
 use crate::cause_log::log_cause;
 
 /// How long an agent may take to deliver its snapshot for another member.

@@ -11,10 +11,11 @@ use platform::system::clock;
 use replica::{CompiledTask, Replica, State};
 use tokio::task::block_in_place;
 
+use super::compile::start_task;
 use super::copy_state::Supplying;
 use super::disabled::InterruptedTask;
 use super::workers::{Job, RunningTask};
-use super::{Occasion, Runner, TaskHandle, inline_handlers, start_task};
+use super::{Occasion, Runner, TaskHandle, inline_handlers};
 use crate::definition::{TaskDefinition, TaskError, TaskResult};
 use crate::input::ingest::Target;
 use crate::output::history_recorder::chronograf;

@@ -12,7 +12,8 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, timeout, timeout_at};
 
-use super::{MAX_REQUESTS, SubscriptionSync, Subscriptions, SyncRequest};
+use super::sync_task::SubscriptionSync;
+use super::{MAX_REQUESTS, Subscriptions, SyncRequest};
 use crate::cluster::member_handle::MemberHandle;
 use crate::influxdb::{Clients, InfluxDbs};
 use crate::input::udp::UdpInputs;

@@ -1,5 +1,7 @@
 //! Requests for a pass while an InfluxDB hangs.
 
+use std::sync::Arc;
+
 use super::*;
 
 #[tokio::test]

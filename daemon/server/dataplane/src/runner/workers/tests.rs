@@ -15,7 +15,7 @@ use super::job_queue::WORTH_WAKING_BYTES;
 use super::*;
 use crate::DEADLINE;
 use crate::cluster::member_handle::MemberHandle;
-use crate::runner::script;
+use crate::definition::script;
 
 /// A time that a passing test never waits for, and one that it does.
 const LONG: Duration = DEADLINE.saturating_mul(2);
