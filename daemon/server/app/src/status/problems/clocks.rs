@@ -5,8 +5,12 @@ use std::time::Duration;
 
 use jiff::civil::date;
 use jiff::tz::TimeZone;
-use model::Time;
+use model::{Str, Time};
 use serde::{Deserialize, Serialize};
+
+use super::list::ProblemList;
+use super::observer::Observation;
+use super::symptom::{Symptom, symptom};
 
 /// The largest acceptable difference between clocks, and the longest call that can show that they
 /// agree.
@@ -45,8 +49,8 @@ impl Zone {
 
 /// Two members whose clocks differ, by the addresses of their APIs.
 pub(super) struct Skew {
-    pub(super) fast: model::Str,
-    pub(super) slow: model::Str,
+    pub(super) fast: Str,
+    pub(super) slow: Str,
     pub(super) seconds: u64,
 }
 
@@ -72,6 +76,61 @@ impl Comparison {
         let agrees = ahead.is_none() && to.since(from).to_std() <= MAX_SKEW;
         Self { zone: theirs.zone, ahead, agrees }
     }
+}
+
+impl ProblemList {
+    /// The pairs of this member and another one whose clocks differ.
+    pub(super) fn skews(&self) -> Vec<Skew> {
+        let skews = self.compared().filter_map(|(me, other, clock)| {
+            let ahead = clock.ahead?;
+            let (fast, slow) = if ahead > 0 { (other, me) } else { (me, other) };
+            Some(Skew { fast: fast.clone(), slow: slow.clone(), seconds: ahead.unsigned_abs() })
+        });
+        skews.collect()
+    }
+
+    /// The pairs of this member and another one whose time zones differ: the member and the zone of
+    /// each, sorted.
+    pub(super) fn zones(&self) -> Vec<[(Str, String); 2]> {
+        let differing = self.compared().filter(|(.., clock)| clock.zone.differs_from(&self.zone));
+        let pairs = differing.map(|(me, other, Comparison { zone, .. })| {
+            let mut pair =
+                [(me.clone(), self.zone.name.clone()), (other.clone(), zone.name.clone())];
+            pair.sort();
+            pair
+        });
+        pairs.collect()
+    }
+
+    /// The address of this member, that of another one, and the comparison of their clocks.
+    fn compared(&self) -> impl Iterator<Item = (&Str, &Str, &Comparison)> {
+        let clocks = self.clocks.iter();
+        clocks.filter_map(|(id, clock)| {
+            Some((self.members.get(&self.me?)?, self.members.get(id)?, clock))
+        })
+    }
+}
+
+pub(super) fn clocks(seen: &Observation<'_>) -> Vec<Symptom> {
+    let remedy =
+        "synchronise the clocks with NTP: deadman, barrier, queries and now() depend on them";
+    let found = seen.skews.iter().map(|Skew { fast, slow, seconds }| {
+        let text = format!("the clock on {fast} is {seconds}s ahead of the clock on {slow}");
+        symptom(format!("members {fast} and {slow}"), text, remedy)
+    });
+    found.collect()
+}
+
+pub(super) fn time_zones(seen: &Observation<'_>) -> Vec<Symptom> {
+    let remedy =
+        "set TZ to the same value on all members and restart them: hour() and cron depend on it";
+    let found = seen.zones.iter().map(|[(a, zone_a), (b, zone_b)]| {
+        let text = format!(
+            "members are in different time zones: {a} uses {zone_a}, and {b} uses {zone_b}"
+        );
+        symptom(format!("members {a} and {b}"), text, remedy)
+    });
+    found.collect()
 }
 
 #[cfg(test)]

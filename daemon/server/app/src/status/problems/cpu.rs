@@ -8,6 +8,9 @@ use futures::future::join_all;
 use model::Str;
 use platform::system::{clock, cpu};
 
+use super::observer::Observation;
+use super::symptom::{Symptom, symptom};
+
 /// A shortage begins at this part of a limit.
 const SHORT_FROM: f64 = 0.8;
 
@@ -158,6 +161,11 @@ impl Average {
         self.used += weight * (used - self.used);
         self.is_short = self.used >= if self.is_short { SHORT_UNTIL } else { SHORT_FROM };
     }
+}
+
+pub(super) fn find(seen: &Observation<'_>) -> Vec<Symptom> {
+    let found = seen.cpu.iter();
+    found.map(|shortage| symptom("CPU", shortage.to_string(), shortage.remedy())).collect()
 }
 
 #[cfg(test)]

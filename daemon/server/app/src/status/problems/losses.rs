@@ -5,6 +5,9 @@ use std::time::Duration;
 
 use model::Time;
 
+use super::observer::Observation;
+use super::symptom::{Symptom, symptom};
+
 /// How long a loss is shown.
 const SHOWN: Duration = Duration::from_hours(1);
 
@@ -34,6 +37,15 @@ impl Losses {
         *known = total;
         now.since(*at).to_std() < SHOWN
     }
+}
+
+pub(super) fn find(seen: &Observation<'_>) -> Vec<Symptom> {
+    let remedy = "see docs/alerts.md for the metric that counts them";
+    let found = seen.losses.iter().map(|Loss { what, lost, why }| {
+        let text = format!("{lost} {what} were lost, most recently within the last hour: {why}");
+        Symptom { count: *lost, ..symptom(what, text, remedy) }
+    });
+    found.collect()
 }
 
 #[cfg(test)]

@@ -1,13 +1,14 @@
-//! Problems with the members themselves: clones, those that are not ready or too old for some tasks,
-//! and too many on one node.
+//! Problems with the members themselves: clones, those that are restored, away, not ready or too
+//! old for some tasks, and too many on one node.
 
 use std::collections::BTreeMap;
 
 use gossip::Status;
 use member::{DuplicateId, FormerPeers, RESET_CLONE, Readiness};
 
-use super::kinds::{Symptom, symptom};
+use super::kinds::{CONFIRM, UNCONFIRMED};
 use super::observer::Observation;
+use super::symptom::{Symptom, symptom};
 
 pub(super) fn duplicate_id(seen: &Observation<'_>) -> Vec<Symptom> {
     let id = seen.app.member_id;
@@ -130,6 +131,19 @@ fn node_with_majority<'a>(nodes: &[&'a str]) -> Option<(&'a str, usize)> {
     }
     let has_several_nodes = counts.len() > 1;
     counts.into_iter().find(|(_, count)| has_several_nodes && 2 * count > nodes.len())
+}
+
+pub(super) fn restored(seen: &Observation<'_>) -> Vec<Symptom> {
+    Vec::from_iter(seen.member.is_unconfirmed.then(|| symptom("backup", UNCONFIRMED, CONFIRM)))
+}
+
+pub(super) fn away(seen: &Observation<'_>) -> Vec<Symptom> {
+    let remedy = "start the member or check the network; if it's permanently gone, run \
+        kapacitorctl member remove";
+    let away = seen.member.members.iter().filter(|member| !member.status.is_active());
+    let away = away.filter(|member| member.id != seen.app.member_id);
+    let names = away.map(|member| format!("member {}", member.addresses.api));
+    names.map(|name| symptom(&name, format!("{name} is not responding"), remedy)).collect()
 }
 
 #[cfg(test)]

@@ -4,8 +4,8 @@
 use model::{ByteSize, Duration};
 use rules::tasks::memory_limit::Usage;
 
-use super::kinds::{Symptom, symptom, task_symptom};
 use super::observer::Observation;
+use super::symptom::{Symptom, symptom, task_symptom};
 
 /// Tasks begin to refuse groups a little above this percentage of a limit.
 const SHORT_PERCENT: usize = 80;

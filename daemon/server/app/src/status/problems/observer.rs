@@ -22,18 +22,19 @@ use rules::inspect::findings::{Finding, missing_section};
 use sources::{PollError, PollTarget};
 use tokio::time::Instant;
 
+use super::Problems;
 use super::alerts::{self, ProblemAlerts};
 use super::clocks::Skew;
 use super::cpu::{CpuWatch, Shortage};
 use super::heartbeat::Heartbeat;
 use super::kinds::KINDS;
+use super::list::Halt;
 use super::losses::{Loss, Losses};
 use super::member_facts::{MemberFacts, connectivity, missing_tasks};
 use super::partitions::Partitions;
 use super::routing::find_contradictions;
 use super::sideloads::{Difference, SideloadWatch};
 use super::silent_databases::Traffic;
-use super::{Halt, Problems};
 use crate::App;
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);

@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 use std::fmt::Display;
 
-use super::kinds::{Symptom, symptom};
 use super::observer::Observation;
+use super::symptom::{Symptom, symptom};
 
 /// Maximum number of addresses or databases in the text.
 const MAX_NAMED: usize = 10;

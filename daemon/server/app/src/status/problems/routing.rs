@@ -7,8 +7,8 @@ use member::SharedId;
 use model::Str;
 use notify::{Contradiction, Handler, Silence};
 
-use super::kinds::{Symptom, symptom};
 use super::observer::Observation;
+use super::symptom::{Symptom, symptom};
 
 pub(super) fn mutings(seen: &Observation<'_>) -> Vec<Symptom> {
     let found = seen.member.mutings.iter().map(|Silence { id, author, end, selector, .. }| {
@@ -70,6 +70,24 @@ pub(super) fn find_contradictions(
         Some((format!("silence {}", silence.id), silence.selector.contradiction()?))
     });
     in_handlers.chain(in_silences).collect()
+}
+
+pub(super) fn receivers(seen: &Observation<'_>) -> Vec<Symptom> {
+    let remedy = "check the handler's options and the receiver; this clears when the next alert is \
+        delivered";
+    let found = seen.member.failing_handlers.iter().map(|(handler, counters)| {
+        let lost = counters.lost;
+        let given_up =
+            if lost > 0 { format!(" ({lost} rejected or abandoned)") } else { String::new() };
+        let text = format!("{handler} cannot deliver alerts{given_up}: {}", counters.error);
+        Symptom {
+            count: lost.max(1),
+            is_final: counters.is_final,
+            topic: Some(counters.topic.clone()),
+            ..symptom(handler, text, remedy)
+        }
+    });
+    found.collect()
 }
 
 #[cfg(test)]

@@ -10,8 +10,9 @@ use model::{BootGeneration, MemberId, Str, Time};
 use platform::system::clock;
 use rpc::{Answer, Call, Question, Refusal, Reply};
 
+use super::Problems;
 use super::clocks::{Comparison, Reading};
-use super::{ProblemSummary, Problems};
+use super::list::ProblemSummary;
 use crate::App;
 
 /// The value of [`Question::about`] for a `ProblemSummary`.

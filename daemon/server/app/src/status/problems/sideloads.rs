@@ -11,9 +11,10 @@ use member::Member;
 use model::{MemberId, Str};
 use rpc::{Call, Question};
 
-use super::kinds::{Symptom, symptom};
+use super::Problems;
+use super::list::ProblemList;
 use super::observer::Observation;
-use super::{ProblemList, Problems};
+use super::symptom::{Symptom, symptom};
 use crate::App;
 
 /// The value of [`Question::about`] for the [`FileHashes`] of a source. The request is the source's

@@ -6,6 +6,8 @@ use std::time::Duration;
 use model::{Str, Time};
 
 use super::REMEMBERED;
+use super::observer::Observation;
+use super::symptom::{Symptom, symptom};
 
 /// A flow is steady after this long without interruption. Some databases get points only once a
 /// day.
@@ -53,6 +55,17 @@ impl Traffic {
         });
         stopped.map(|(database, flow)| (database.clone(), flow.last)).collect()
     }
+}
+
+pub(super) fn find(seen: &Observation<'_>) -> Vec<Symptom> {
+    let remedy = "check InfluxDB and the clients that write to it, such as Telegraf";
+    let found = seen.audit.silent.iter().map(|(database, last)| {
+        let text = format!(
+            "database {database:?} was receiving points steadily, but they stopped at {last}"
+        );
+        symptom(format!("database {database}"), text, remedy)
+    });
+    found.collect()
 }
 
 #[cfg(test)]

@@ -3,8 +3,8 @@
 use platform::store::MissingFile;
 
 use super::REMEMBERED;
-use super::kinds::{Symptom, symptom};
 use super::observer::Observation;
+use super::symptom::{Symptom, symptom};
 
 pub(super) fn disk(seen: &Observation<'_>) -> Vec<Symptom> {
     let Some(why) = seen.app.disk_trouble() else { return Vec::new() };

@@ -1,9 +1,11 @@
 //! How the list changes over time. `e2e/tests/processes/problems.rs` causes each kind in a real
 //! cluster.
 
-use model::Dbrp;
+use model::{Dbrp, MemberId};
 use sources::{PollError, PollTarget};
 
+use super::list::{Halt, MAX_PER_KIND, ProblemSummary};
+use super::symptom::{Symptom, task_symptom};
 use super::*;
 
 fn second(second: i64) -> Time {
@@ -19,7 +21,7 @@ fn kind(name: &str) -> usize {
 }
 
 fn symptom(subject: &str) -> Symptom {
-    kinds::symptom(subject, subject, subject)
+    symptom::symptom(subject, subject, subject)
 }
 
 /// The list on a member: subject, first second, members.
@@ -148,7 +150,7 @@ fn members_show_the_same_list_and_nothing_of_one_that_is_away() {
 fn of_many_problems_of_one_kind_the_first_are_shown() {
     let mut list = ProblemList::default();
     list.set_members(id(1), up(&[1]), &[id(1)]);
-    let failing = |n| kinds::task_symptom(&format!("{n:05}"), String::new(), "");
+    let failing = |n| task_symptom(&format!("{n:05}"), String::new(), "");
     let all = (0..10_000).map(|n| (kind("task-fails"), failing(n)));
     list.update(second(0), all);
     let all = list.all();
@@ -164,7 +166,7 @@ fn of_many_problems_of_one_kind_the_first_are_shown() {
 #[test]
 fn a_problem_belongs_to_a_task_only_if_it_names_one() {
     let mut list = ProblemList::default();
-    let found = [symptom("task list.yaml"), kinds::task_symptom("cpu", "bad".to_owned(), "fix it")];
+    let found = [symptom("task list.yaml"), task_symptom("cpu", "bad".to_owned(), "fix it")];
     list.update(second(0), found.into_iter().map(|found| (kind("file"), found)));
     let task_problems = Problems(Mutex::new(list)).by_task();
     let expected = TaskProblem { text: "bad; fix it".to_owned(), is_fatal: false };
@@ -179,7 +181,7 @@ fn a_fatal_problem_of_a_task_outranks_its_other_problems() {
         (["task-fails", "point-time"], "task-fails; fix it", true),
     ] {
         let mut list = ProblemList::default();
-        let found = names.map(|name| (kind(name), kinds::task_symptom("t", name.into(), "fix it")));
+        let found = names.map(|name| (kind(name), task_symptom("t", name.into(), "fix it")));
         list.update(second(0), found.into_iter());
         let task_problems = Problems(Mutex::new(list)).by_task();
         assert_eq!(task_problems["t"], TaskProblem { text: expected.to_owned(), is_fatal });

@@ -2,8 +2,8 @@
 
 use member::ReceivedView;
 
-use super::kinds::{Symptom, symptom};
 use super::observer::Observation;
+use super::symptom::{Symptom, symptom};
 
 pub(super) fn find(seen: &Observation<'_>) -> Vec<Symptom> {
     let found = seen.member.silent_watchdogs.iter().map(|ReceivedView { alert, .. }| {
