@@ -54,6 +54,10 @@ const SUMMARY: &str = "summary";
 /// The severity of alerts that are listed, but never sent.
 const NEVER_SENT: &str = "none";
 
+/// These severities are levels of one alert. Any other would be CRITICAL too, so a `ticket` that
+/// shared its ID would swallow a later `page`.
+const MERGED: [&str; 5] = ["info", "warn", "warning", "critical", "page"];
+
 /// These labels only tell the replicas of one sender apart.
 const REPLICA_LABELS: [&str; 2] = ["prometheus_replica", "__replica__"];
 
@@ -63,7 +67,7 @@ const PREFERRED: [&str; 4] = [GENERATOR_URL, "description", "runbook_url", "dash
 /// The content of a valid alert.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReceivedAlert {
-    /// `NAME:LABEL=VALUE,…@FINGERPRINT`. It's the same for all severities that are sent.
+    /// `NAME:LABEL=VALUE,…@FINGERPRINT`. It's the same for all severities that are one alert.
     pub id: Str,
     /// Never OK.
     pub level: Level,
@@ -294,7 +298,7 @@ fn check_labels(labels: &Tags) -> Result<(), InvalidAlert> {
 /// those of tasks. Receivers store it, so it must never change.
 fn build_id(labels: &Tags) -> Str {
     let identifying =
-        labels.iter().filter(|(name, value)| **name != *SEVERITY || **value == *NEVER_SENT);
+        labels.iter().filter(|(name, value)| **name != *SEVERITY || !MERGED.contains(&&**value));
     let mut id = String::with_capacity(2 * SPELLED_BYTES);
     id.push_str(labels.get(ALERT_NAME).map_or("alert", |name| name));
     let mut separator = ":";

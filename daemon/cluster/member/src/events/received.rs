@@ -208,12 +208,28 @@ impl Events {
     /// others.
     fn heard_of(&mut self, mut keys: Vec<u64>, from: Option<model::MemberId>) {
         keys.dedup();
+        // A handler without `notify` would send a symptom at once.
+        if keys.len() > 1 && self.order.inhibition_rules.rules().next().is_some() {
+            keys.sort_by_cached_key(|key| !self.is_new_cause(*key));
+        }
         for key in &keys {
             self.reconcile_received(*key, true);
         }
         for peer in self.order.peers().filter(|peer| Some(*peer) != from) {
             self.effects.push_back(Effect::PushLeases(peer, keys.clone()));
         }
+    }
+
+    /// True if an alert is about to rise to a level at which it may inhibit others.
+    fn is_new_cause(&self, key: u64) -> bool {
+        let level = self.received_state(key).map_or(Level::Ok, |state| state.body.level);
+        let highest = self.received.get(key).and_then(|leases| leases.iter().next());
+        let copy =
+            highest.filter(|lease| lease.level > level).and_then(|lease| lease.copy.as_ref());
+        copy.is_some_and(|copy| {
+            let event = copy.alert.event(copy.topic.clone(), copy.starts_at);
+            self.order.inhibition_rules.is_cause(&event)
+        })
     }
 
     fn received_state(&self, key: u64) -> Option<Arc<Event>> {

@@ -203,6 +203,47 @@ fn a_restart_ends_nothing_and_keeps_a_long_validity() {
 }
 
 #[test]
+fn a_page_is_sent_although_a_ticket_for_the_same_alert_is_open() {
+    let mut world = world(3);
+    post(&mut world, 0, "alertname=A,severity=ticket", 240);
+    post(&mut world, 0, "alertname=A,severity=page", 240);
+    assert_eq!(sent(&world), [Critical, Critical]);
+    assert_eq!(&*last_sent(&world).message, "alertname=A,severity=page");
+}
+
+#[test]
+fn a_member_that_was_down_learns_of_a_resolve_and_of_its_reversal() {
+    let mut world = world(3);
+    post(&mut world, 0, "alertname=A", 240);
+    for (ends_in, is_recovering) in [(0, true), (240, false)] {
+        world.kill(1);
+        world.run(10 * SECOND);
+        post(&mut world, 0, "alertname=A", ends_in);
+        world.start(1);
+        world.run(30 * SECOND);
+        let seen = [0, 1, 2].map(|n| only_alert(&world, n).alert.is_recovering);
+        assert_eq!(seen, [is_recovering; 3]);
+    }
+}
+
+#[test]
+fn a_cause_inhibits_the_symptoms_in_its_own_request() {
+    let mut world = world(3);
+    let rule = r#"{"id": "r", "source": ["alertname=Down"], "target": ["alertname=Slow"],
+        "equal": ["host"]}"#;
+    let register = (rpc::RegisterKey::inhibition("r"), Some(rule.into()));
+    world.command(0, Command::Share(vec![register])).expect("shared");
+    world.run(5 * SECOND);
+    for host in 0..12 {
+        let alerts = ["Slow", "Down"].map(|name| format!("alertname={name},host={host}"));
+        let alerts = alerts.map(|labels| copy(&world, &labels, 240));
+        try_post(&mut world, host % 3, alerts.into()).expect("accepted");
+    }
+    let names: Vec<_> = world.attempts.iter().map(|(event, _)| &*event.body.data.name).collect();
+    assert_eq!(names, ["Down"; 12]);
+}
+
+#[test]
 fn a_restart_keeps_a_lower_level_that_is_still_firing() {
     let mut world = world(1);
     post(&mut world, 0, "alertname=A,severity=critical", 240);

@@ -20,7 +20,7 @@ fn with_labels(labels: Json) -> ReceivedAlert {
 }
 
 #[test]
-fn severity_sets_the_level_but_not_the_identity() {
+fn a_usual_severity_sets_the_level_but_not_the_identity() {
     let plain = with_labels(json!({"alertname": "Full", "host": "a"}));
     assert_eq!((plain.level, spelled_part(&plain.id)), (Level::Critical, "Full:host=a"));
     for (severity, level) in [
@@ -43,6 +43,9 @@ fn severity_sets_the_level_but_not_the_identity() {
     let unsent = with_labels(json!({"alertname": "Full", "host": "a", "severity": "none"}));
     assert!(unsent.body(Time(0)).is_never_sent());
     assert_ne!(unsent.id, plain.id, "it must not hide an alert that is sent");
+
+    let ticket = with_labels(json!({"alertname": "Full", "host": "a", "severity": "ticket"}));
+    assert!(ticket.level == Level::Critical && ticket.id != plain.id);
 }
 
 #[test]

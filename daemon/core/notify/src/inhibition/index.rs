@@ -172,6 +172,11 @@ impl InhibitionRules {
         self.changed.pop_first()
     }
 
+    /// True if the state that this event sets may inhibit other alerts.
+    pub fn is_cause(&self, event: &Event) -> bool {
+        self.parts_of_event(event).iter().any(|part| part.role <= Role::MutualCause)
+    }
+
     /// What inhibits an alert in the state that this event sets.
     pub fn cause_of(&self, event: &Event) -> Option<InhibitedBy<'_>> {
         let part = self.parts_of_event(event).into_iter().find(|part| self.is_inhibited(part))?;

@@ -107,6 +107,14 @@ impl Lease {
         self.limit_wait(now);
     }
 
+    /// Believes what the alert's state says about this level, unless this member has heard a copy.
+    pub(super) fn assume_status(&mut self, now: Instant, is_resolved: bool) {
+        if self.stamp == Time(0) && self.is_resolved() != is_resolved {
+            self.status = if is_resolved { LeaseStatus::Resolved } else { LeaseStatus::Firing };
+            self.assume_renewal(now);
+        }
+    }
+
     /// Takes the row of another member. Returns false if it's no news.
     pub(super) fn merge(&mut self, now: Instant, row: LeaseRow) -> bool {
         if row.stamp <= self.stamp {

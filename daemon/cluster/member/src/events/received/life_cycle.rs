@@ -141,8 +141,9 @@ impl Leases {
         };
         self.by_level.retain(|lease| lease.level <= level || may_rise(lease));
 
-        if let Some(state) = state.filter(|_| level != Level::Ok && self.get(level).is_none()) {
-            let Marks { lower_level, valid_minutes, .. } = Marks::from_state(state);
+        let Some(state) = state.filter(|_| level != Level::Ok) else { return };
+        let Marks { lower_level, valid_minutes, .. } = Marks::from_state(state);
+        if self.get(level).is_none() {
             if lower_level != Level::Ok && self.get(lower_level).is_none() {
                 let lower = self.get_or_add(lower_level);
                 lower.valid_minutes = valid_minutes;
@@ -150,10 +151,14 @@ impl Leases {
             }
             let lease = self.get_or_add(level);
             lease.valid_minutes = valid_minutes;
-            if state.is_recovering() {
-                lease.status = LeaseStatus::Resolved;
-            }
             lease.assume_renewal(now.into());
+        }
+        for lease in &mut self.by_level {
+            if lease.level == level {
+                lease.assume_status(now.into(), state.is_recovering());
+            } else if lease.level < level && state.reading.is_some() {
+                lease.assume_status(now.into(), lease.level > lower_level);
+            }
         }
     }
 
