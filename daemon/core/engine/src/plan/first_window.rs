@@ -72,12 +72,12 @@ impl Plan {
         Some((windows, levels_met_by_zero(alert, &is_other)))
     }
 
-    /// The windows whose count or sum is in the output of a node. `is_totalled` is true if a later
+    /// The windows whose count, sum or spread is in the output of a node. `is_totalled` is true if a later
     /// node computes that.
     fn totalled_windows(&self, node: &PlannedNode, is_totalled: bool) -> Vec<&PlannedNode> {
         let is_totalled = match node.kind.label {
             "window" if is_totalled => return vec![&self.nodes[node.id]],
-            "count" | "sum" if !is_totalled => true,
+            "count" | "sum" | "spread" if !is_totalled => true,
             label if label == "join" || PASSING.contains(&label) => is_totalled,
             _ => return Vec::new(),
         };

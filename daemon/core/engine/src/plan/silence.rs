@@ -6,6 +6,7 @@
 use std::collections::BTreeSet;
 
 use model::{Duration, Str, Time};
+use tick::ast::{BinaryOp, Expr, ExprKind};
 use tick::lambda::Reduction;
 
 use super::first_window::levels_met_by_zero;
@@ -24,18 +25,20 @@ use crate::source::{Description, Sources};
 use crate::task::Settings;
 
 /// The nodes whose result holds for as long as the value of their point does.
-const HOLDING: [&str; 9] =
-    ["stream", "from", "where", "eval", "default", "groupby", "sideload", "log", "http_out"];
+const HOLDING: [&str; 10] = [
+    "stream", "from", "where", "eval", "default", "delete", "groupby", "sideload", "log",
+    "http_out",
+];
 
 /// The other nodes that emit one point for each point of a series.
 const FOLLOWING: [&str; 4] = ["derivative", "difference", "state_count", "state_duration"];
 
 /// The nodes, other than aggregates, through which silence may pass on its way to an alert.
-const PASSING: [&str; 7] =
-    ["where", "eval", "default", "sideload", "http_out", "state_count", "state_duration"];
+const PASSING: [&str; 8] =
+    ["where", "eval", "default", "sideload", "log", "http_out", "state_count", "state_duration"];
 
 /// The nodes that send or store a result, and keep nothing that a second one would spoil.
-const OUTPUTS: [&str; 4] = ["alert", "influxdb_out", "http_post", "log"];
+const OUTPUTS: [&str; 3] = ["alert", "influxdb_out", "http_post"];
 
 /// How an alert's timers run without points. `.keepFor()` always does.
 #[derive(Clone, Copy)]
@@ -134,7 +137,10 @@ impl Plan {
         };
         self.follows_series(node).then(|| AlertSilence {
             holds_values: !node.has_stateful_lambda && self.chain_before(node).all(holds),
-            has_filter: self.chain_before(node).any(|before| condition_of(before).is_some()),
+            has_filter: self
+                .chain_before(node)
+                .filter_map(condition_of)
+                .any(|filter| tests_values(&filter.expr)),
             precision: self.time_precision(&node.name),
         })
     }
@@ -256,7 +262,7 @@ impl Plan {
                 // It holds batches until the next result.
                 "groupby" => return None,
                 _ if node.get::<InfluxQl>().is_some_and(|call| call.point_times) => return None,
-                label if label == "delete" || passes_series(node) || self.passes_silence(node) => {}
+                _ if passes_series(node) || self.passes_silence(node) => {}
                 _ => return None,
             }
         }
@@ -405,4 +411,16 @@ impl Plan {
 /// True if a node emits each point of a series at once, or not at all.
 fn passes_series(node: &PlannedNode) -> bool {
     HOLDING.contains(&node.kind.label) || FOLLOWING.contains(&node.kind.label)
+}
+
+/// False if a filter only asks which fields a point has, as one that skips battery reports does.
+fn tests_values(filter: &Expr) -> bool {
+    match &filter.kind {
+        ExprKind::Call(call) => &*call.name != "isPresent",
+        ExprKind::Lambda(inner) => tests_values(inner),
+        ExprKind::Binary { op: BinaryOp::And | BinaryOp::Or, left, right, .. } => {
+            tests_values(left) || tests_values(right)
+        }
+        _ => true,
+    }
 }

@@ -168,14 +168,35 @@ fn summary(text: &str, columns: &[Token]) -> Option<Summary> {
             [call @ .., keyword, _] if is_word(keyword, "AS") => call,
             call => call,
         };
-        // Anything after the call, as in `count(a) / count(b)`, may make the result something else.
-        let closes = |token: &&Token| token.kind == TokenKind::Symbol(')');
-        let has_rest = call.iter().skip_while(|token| !closes(token)).any(|token| !closes(&token));
-        let function = call.first().filter(|_| call.len() > 1 && !has_rest)?;
-        Some(word(text, function))
+        let (function, rest) = split_call(text, call)?;
+        let is_number = |token: &Token| {
+            token.kind == TokenKind::Symbol('.')
+                || (token.kind == TokenKind::Word && word(text, token).parse::<f64>().is_ok())
+        };
+        // Anything else after the call, as in `count(a) / count(b)`, makes the result something else.
+        let Some((operator, operand)) = rest.split_first() else { return Some(function) };
+        match operator.kind {
+            TokenKind::Symbol('*' | '/') => operand.iter().all(is_number).then_some(function),
+            TokenKind::Symbol('-') => {
+                let (other, rest) = split_call(text, operand)?;
+                let pair = format!("{function} {other}").to_ascii_lowercase();
+                (rest.is_empty() && matches!(&*pair, "max min" | "last first")).then_some("spread")
+            }
+            _ => None,
+        }
     };
     let all = columns.split(|token| token.kind == TokenKind::Symbol(',')).map(of_column);
     Summary::of_columns(all.map(Option::unwrap_or_default))
+}
+
+/// The name of the function that these tokens begin with, and the tokens after its call.
+fn split_call<'a, 'b>(text: &'a str, tokens: &'b [Token]) -> Option<(&'a str, &'b [Token])> {
+    let closes = |token: &&Token| token.kind == TokenKind::Symbol(')');
+    let [function, _, ..] = tokens else { return None };
+    // A call with several arguments has been cut at its first comma.
+    let first = tokens.iter().position(|token| closes(&token)).unwrap_or(tokens.len());
+    let end = first + tokens[first..].iter().take_while(closes).count();
+    Some((word(text, function), &tokens[end..]))
 }
 
 /// Returns the databases and retention policies after `FROM`, including those of subqueries.
@@ -339,7 +360,7 @@ mod tests {
     }
 
     #[test]
-    fn only_plain_calls_give_a_summary() {
+    fn only_calls_that_are_plain_or_scaled_or_a_spread_give_a_summary() {
         for (select, expect) in [
             ("count(v) FROM d.r.m", Some(Summary::OnlyCounts)),
             ("COUNT(distinct(v)) AS n, count(*) FROM d.r.m", Some(Summary::OnlyCounts)),
@@ -349,6 +370,13 @@ mod tests {
             ("max(v) FROM d.r.m", None),
             ("sum(a) / sum(b) FROM d.r.m", None),
             ("count(v) + 1 FROM d.r.m", None),
+            ("sum(v)/60 AS rate FROM d.r.m", Some(Summary::WithSums)),
+            ("mean(v) * 0.5 FROM d.r.m", Some(Summary::Average)),
+            ("sum(v) / 60 + 1 FROM d.r.m", None),
+            ("sum(v) * -1 FROM d.r.m", None),
+            ("max(v) - min(v) FROM d.r.m", Some(Summary::Mixed)),
+            ("LAST(v)-first(v) AS growth FROM d.r.m", Some(Summary::Mixed)),
+            ("last(a) - last(b) FROM d.r.m", None),
             ("count FROM d.r.m", None),
             ("count(v) FROM (SELECT v FROM d.r.m)", None),
         ] {

@@ -145,6 +145,17 @@ fn a_count_that_an_outage_has_lowered_does_not_fire() {
 }
 
 #[test]
+fn a_spread_that_an_outage_has_lowered_does_not_fire() {
+    let script = r#"stream|from().groupBy('host')|window().period(5m).every(1m).align()
+        |spread('v')|alert().crit(lambda: "spread" < 200).stateChangesOnly().topic('t')"#;
+    let mut site = Site { outage: 610..790, ..Site::start(script, &ordered_settings()) };
+    for time in (0..2_400).step_by(10).filter(|time| !(610..790).contains(time)) {
+        site.write(&[point(time, time + 1, time.min(1_800))]);
+    }
+    assert_eq!(site.sent, [(Critical, 1_921)]);
+}
+
+#[test]
 fn buffered_points_from_the_end_of_an_outage_let_a_low_count_fire_at_once() {
     let script = format!(r#"stream|from(){COUNT}|alert().crit(lambda: "n" < 10).topic('t')"#);
     let mut site = Site { outage: 610..790, ..Site::start(&script, &ordered_settings()) };

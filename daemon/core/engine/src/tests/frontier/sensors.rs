@@ -40,6 +40,12 @@ fn a_state_duration_reaches_its_thresholds_without_another_point() {
 }
 
 #[test]
+fn a_log_node_does_not_hold_back_a_state_duration() {
+    let sent = play(&format!(r#"{OPEN_FOR}|log()|alert().crit(lambda: "d" >= 5)"#), &door(4_000));
+    assert_eq!(sent, [(Critical, 931), (Ok, 4_001)]);
+}
+
+#[test]
 fn the_state_duration_of_a_host_or_a_log_waits_for_a_point() {
     let rule = format!(r#"{OPEN_FOR}|alert().crit(lambda: "d" >= 5)"#);
     let host = samples(930, &[(14, 99)]).into_iter();
@@ -53,7 +59,9 @@ fn the_state_duration_of_a_host_or_a_log_waits_for_a_point() {
 #[test]
 fn a_report_of_another_field_does_not_close_a_door() {
     let duration = format!(r#"{OPEN_FOR}|alert().crit(lambda: "d" >= 5)"#);
-    for rule in [&duration, r#"|alert().crit(lambda: "v" > 5).for(5m)"#] {
+    let rules = [&duration, r#"|alert().crit(lambda: "v" > 5).for(5m)"#];
+    let befores = ["", r#"|where(lambda: isPresent("v"))"#, "|delete().field('signal')"];
+    for rule in befores.iter().flat_map(|before| rules.map(|rule| format!("{before}{rule}"))) {
         let script = format!("stream|from().groupBy('host'){rule}.topic('t')");
         let mut site = Site::start(&script, &ordered_settings());
         door(0)[..4].chunks(1).for_each(|write| site.write(write));
