@@ -204,7 +204,7 @@ fn the_gap_is_a_problem(fail: fn(&mut Influxd)) {
     site.sends(&[
         ("old live", "INFO CRITICAL"),
         ("old busy", "CRITICAL"),
-        ("new busy", "CRITICAL"),
+        ("new busy", "WARNING CRITICAL"),
     ]);
     assert!(began.elapsed() < DELAYED, "the points have waited for {:?}", began.elapsed());
 
